@@ -65,7 +65,10 @@ impl SuiteResults<'_> {
         }
         document.sections.extend([recoveries(suite), self.list(place)]);
         document.sections.extend(self.runs.map(super::side_by_side::method));
-        document.tests.extend(suite.scenarios.iter().map(|scenario| self.tests(scenario)));
+        let store = document.store.clone();
+        document
+            .tests
+            .extend(suite.scenarios.iter().map(|scenario| self.tests(scenario, store.as_ref(), place)));
         document.tests.extend((missing > 0).then(|| {
             let reason = format!("{} missing: the suite ended early", format::plural(missing, "run"));
             let case = Case::new(
@@ -134,10 +137,10 @@ impl SuiteResults<'_> {
     }
 
     /// A run has the name of its scenario and its number, not of its seed, so that collectors can match it across suites.
-    fn tests(self, scenario: &ScenarioRuns) -> Cases {
+    fn tests(self, scenario: &ScenarioRuns, of_suite: Option<&String>, place: Place<'_>) -> Cases {
         let runs = self.runs_of(scenario);
         let case = |run: &&SuiteRun| Case {
-            facts: checks(run).into_iter().chain(help(run)).collect(),
+            facts: if ending(run).is_good() { Vec::new() } else { self.description(run, place) },
             output: vec![
                 Fact::new("seed", run.seed.to_string()),
                 Fact::code("folder", run.folder.display()),
@@ -146,14 +149,24 @@ impl SuiteResults<'_> {
             time: Some(run.took),
             ..Case::new(&run.scenario, format!("run {}", run.number), ending(run))
         };
+        let store = self.stores.get(&scenario.scenario).or(of_suite).map(|store| ("store", store.clone()));
         Cases {
             name: scenario.scenario.clone(),
             time: runs.iter().map(|run| run.took).sum(),
-            properties: Vec::from_iter(
-                self.stores.get(&scenario.scenario).map(|store| ("store", store.clone())),
-            ),
+            properties: store.into_iter().chain([("started_at", self.suite.started_at.clone())]).collect(),
             cases: runs.iter().map(case).collect(),
         }
+    }
+
+    /// Most CI servers show nothing of a failed test but its description.
+    fn description(self, run: &SuiteRun, place: Place<'_>) -> Vec<Fact> {
+        let details = run.findings.iter().map(|finding| finding.detail.as_str());
+        let told = Vec::from_iter(details.chain([run.reason.as_str()])).join("\n");
+        let mut facts = checks(run);
+        facts.extend(evidence_in(&self.directory.join(&run.folder), place, &told));
+        facts.push(Fact::code("rerun", format::command(&run.command)));
+        facts.extend(help(run));
+        facts
     }
 }
 
@@ -385,6 +398,45 @@ mod tests {
             panic!("{report:?}");
         };
         assert!(description.as_ref().unwrap().contains("no ports"), "{report:?}");
+    }
+
+    #[test]
+    fn junit_has_the_cause_of_each_finding_and_the_commands_that_repeat_it() {
+        let (here, suite) = (tempfile::tempdir().unwrap(), suite());
+        let check = |name: &str, cause: &str| {
+            let found = record::Found {
+                sentence: format!("{name} has failed"),
+                cause: Some(cause.to_owned()),
+                replay: Some(format!("kept/{name}").into()),
+                ..record::Found::default()
+            };
+            let mut check = serde_json::json!({ "name": name, "status": "liveness", "detail": "" });
+            check["found"] = serde_json::json!(found);
+            check
+        };
+        let checks = [check("crash_states", "an undone write"), check("no_crashes", "a full disk")];
+        let verdict = serde_json::json!({ "outcome": "liveness", "reason": "", "checks": checks });
+        let folder = here.path().join("cut/3");
+        std::fs::create_dir_all(&folder).unwrap();
+        std::fs::write(folder.join("verdict.json"), verdict.to_string()).unwrap();
+        let results =
+            SuiteResults { suite: &suite, directory: here.path(), stores: &BTreeMap::new(), runs: None };
+        let report =
+            Report::deserialize_from_str(&results.document(Place::Nowhere).junit().unwrap()).unwrap();
+        let TestCaseStatus::NonSuccess { description: Some(text), .. } =
+            &report.test_suites[1].test_cases[2].status
+        else {
+            panic!("{report:?}");
+        };
+        for part in [
+            "an undone write",
+            "kept/crash_states",
+            "a full disk",
+            "kept/no_crashes",
+            "chaos run 'my file.yaml'",
+        ] {
+            assert!(text.contains(part), "{part}: {report:?}");
+        }
     }
 
     #[test]

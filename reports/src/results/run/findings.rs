@@ -55,7 +55,11 @@ pub(crate) fn evidence_in(path: &Path, place: Place<'_>, told: &str) -> Vec<Fact
         let (leading, others) = judged.leading_finding();
         let mut facts = Vec::from_iter(leading.iter().filter_map(|one| replay(&judged, one)));
         facts.extend(leading.iter().flat_map(|one| self::facts(&judged, one, |text| told.contains(text))));
-        facts.extend(Fact::lines("also", others.into_iter().map(|other| other.sentence)));
+        for other in &others {
+            facts.push(Fact::new("also", &other.sentence));
+            facts.extend(other.cause.as_ref().map(|cause| Fact::new("cause", cause)));
+            facts.extend(replay(&judged, other));
+        }
         Some(facts)
     };
     read().unwrap_or_default()
