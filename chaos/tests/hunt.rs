@@ -135,7 +135,7 @@ fn a_hunt_that_was_killed_keeps_its_find_and_shrinks_it_when_it_is_resumed() {
     assert!(read("junit.xml").contains("<failure"));
     let summary = read("job.md");
     let heading = summary.lines().next().unwrap();
-    assert!(heading.starts_with("### hunt on raft") && heading.ends_with(": violation"), "{summary}");
+    assert_eq!(heading, concat!("### hunt on raft ", env!("CARGO_PKG_VERSION"), ", simulated: violation"));
     assert_has(&summary, &["**shard:** 1/2"]);
 }
 

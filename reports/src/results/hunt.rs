@@ -48,7 +48,7 @@ pub fn hunt_document(hunt: &Hunt, directory: &Path, place: Place<'_>) -> Documen
     let files = Files { program, directory, place };
     let mut document = Document::of_ending("hunt", &view::ending(hunt));
     document.headline = view::headline(hunt);
-    document.store = Some(hunt.store.clone());
+    document.store = Some(hunt.store.clone() + if hunt.engine == "sim" { ", simulated" } else { "" });
     document.about = "Generated episodes of faults under load, on a new cluster for each run.".to_owned();
     let time = format!("{} of {}", format::duration(hunt.duration), format::duration(hunt.planned));
     let seeds = view::counted_shards(hunt).map_or(format!("seed {}", hunt.seed), |shards| shards + " shards");

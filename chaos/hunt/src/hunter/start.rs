@@ -25,13 +25,16 @@ pub type ParseHunt = fn(&[String]) -> Option<Options>;
 pub(super) fn new_record(given: &Options, scenario: &Scenario, place: Option<&Inventory>) -> Hunt {
     let store = &scenario.cluster.target.value;
     let seed = given.seed.unwrap_or_else(record::drawn_seed);
+    // The reference store is a part of this program.
+    let is_own = *store == Store::Raft && !runner::is_external(place);
+    let version = if is_own { concat!(" ", env!("CARGO_PKG_VERSION")) } else { "" };
     Hunt {
         started_at: record::rfc3339(record::unix_time_ms()),
         tool_version: Some(env!("CARGO_PKG_VERSION").to_owned()),
         command: program::with_planted_bugs(record::format::command_line()),
         options: options(given, store),
         shard: given.shard,
-        store: name_of(store),
+        store: name_of(store) + version,
         engine: given.flags.engine.to_string(),
         evidence: scenario.demands.evidence().to_string(),
         generator: Generator::VERSION,
