@@ -10,7 +10,7 @@ use hunt::selection::{ScenarioSource, SelectedScenario};
 use hunt::suite::{self, Event, Follower, Observer, Options, PlannedRuns, SuiteResult};
 use notation::yaml::show_problems;
 use record::{Outcome, OutputFile, SUITE_FILE, Suite};
-use reports::document::{Depth, Fact, Place};
+use reports::document::{Depth, Document, Fact, Place};
 use reports::{RESULTS_PAGE, SideBySide, SuiteResults};
 use runner::Finished;
 
@@ -128,8 +128,11 @@ impl Printer<'_> {
             stores: &result.stores,
             runs: runs.as_ref(),
         };
-        let printed = if is_printed { self.print_summary(results) } else { Ok(()) };
-        let written = self.arguments.results.finish(&results.document(Place::Nowhere));
+        // Only the page has links, so one document serves all outputs.
+        let page = result.root.join(RESULTS_PAGE);
+        let mut document = results.document(Place::File(&page));
+        let printed = if is_printed { self.print_summary(results, &mut document, &page) } else { Ok(()) };
+        let written = self.arguments.results.finish(&document);
         for error in std::iter::once(printed).chain(written).filter_map(Result::err) {
             print_stderr(&format!("error: {error}"));
             result.outcome = result.outcome.max(Outcome::Error);
@@ -138,15 +141,17 @@ impl Printer<'_> {
         result
     }
 
-    fn print_summary(&self, results: SuiteResults<'_>) -> Result<(), Box<dyn Error>> {
-        let page = results.directory.join(RESULTS_PAGE);
-        let written =
-            OutputFile::write(&page, results.document(Place::File(&page)).page_at(&page).as_bytes());
+    fn print_summary(
+        &self,
+        results: SuiteResults<'_>,
+        document: &mut Document,
+        page: &Path,
+    ) -> Result<(), Box<dyn Error>> {
+        let written = OutputFile::write(page, document.page_at(page).as_bytes());
         reports::index::link_back(results.directory);
         if self.arguments.json {
             print_stdout(format!("{}\n", serde_json::to_string(results.suite)?));
         } else {
-            let mut document = results.document(Place::Nowhere);
             document.next.push(Fact::code("index", results.directory.join(SUITE_FILE).display()));
             document.next.extend(written.is_ok().then(|| Fact::code("page", page.display())));
             edges::streams::print_coloured(format!(

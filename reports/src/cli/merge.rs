@@ -163,7 +163,7 @@ fn write(merged: &Merged, folder: &RunFolder) -> Result<(), CommandError> {
         }
     }
     let page = folder.file(HUNT_PAGE);
-    let document = hunt_document(&merged.hunt, folder.path(), Place::File(&page));
+    let mut document = hunt_document(&merged.hunt, folder.path(), Place::File(&page));
     folder.write_file(HUNT_PAGE, document.page_at(&page).as_bytes())?;
     Ok(())
 }

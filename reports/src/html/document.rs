@@ -11,7 +11,7 @@ const ROWS_MAX: usize = 300;
 
 impl Document {
     /// The page for a file, with links to the pages that it is a part of.
-    pub fn page_at(mut self, file: &Path) -> String {
+    pub fn page_at(&mut self, file: &Path) -> String {
         self.above = crate::index::above(file);
         self.page()
     }
