@@ -407,11 +407,11 @@ mod tests {
             let found = record::Found {
                 sentence: format!("{name} has failed"),
                 cause: Some(cause.to_owned()),
-                replay: Some(format!("kept/{name}").into()),
+                replay: Some(format!("kept/{name}")),
                 ..record::Found::default()
             };
             let mut check = serde_json::json!({ "name": name, "status": "liveness", "detail": "" });
-            check["found"] = serde_json::json!(found);
+            check["finding"] = serde_json::json!(found);
             check
         };
         let checks = [check("crash_states", "an undone write"), check("no_crashes", "a full disk")];
