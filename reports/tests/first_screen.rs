@@ -121,6 +121,17 @@ fn a_failure_begins_with_its_command_and_a_pass_with_its_limit() {
 }
 
 #[test]
+fn only_a_failure_says_how_to_pack_it_and_says_so_once() {
+    let failed = run_with(Outcome::Violation, Check::new("scans", CheckStatus::Violation, "wrong".into()));
+    for (run, times) in [(failed, 1), (passed_run(), 0)] {
+        let judged = JudgedRun::new(&run, Vec::new()).in_folder("runs/one");
+        for text in [judged.page(&Detail::default()), judged.document().markdown()] {
+            assert_eq!(text.matches("chaos pack runs/one").count(), times);
+        }
+    }
+}
+
+#[test]
 fn a_store_without_roles_and_terms_is_drawn_with_neither() {
     let mut run = passed_run();
     for sample in &mut run.timeline.as_mut().unwrap().samples {

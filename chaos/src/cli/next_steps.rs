@@ -57,14 +57,12 @@ pub(super) fn facts(finished: &Finished, given: &RunFlags, scenario: &Scenario) 
             "(with the data of the nodes)"
         }),
     );
-    let pack =
-        Fact::code("report", record::format::command(&[program::name(), "pack".to_owned(), path.clone()]));
     // A crash state has its own command, and needs no other run.
     if judge::symptom::Symptom::of(finished.verdict()).is_of_crash_state() {
-        return vec![nodes, pack];
+        return vec![nodes];
     }
     let replay = Fact::code("replay", command(&["replay", &path, "--repeat", "5"]));
-    vec![nodes, replay, Fact::code("shrink", command(&["shrink", &path])), pack]
+    vec![replay, Fact::code("shrink", command(&["shrink", &path])), nodes]
 }
 
 #[cfg(test)]

@@ -92,8 +92,8 @@ impl Observer for Printer<'_> {
             }
             _ => {
                 let mut document = judged.document();
-                document.next.push(Fact::code("page", report));
                 document.next.extend(next_steps::facts(finished, self.flags, &selected.scenario));
+                document.next.push(Fact::code("page", report));
                 document.text(self.depth(), self.arguments.show.color)
             }
         });

@@ -52,6 +52,7 @@ pub(super) fn write(
         let record = Run::read(&folder)?;
         let (judged, detail) =
             (JudgedRun::read(&folder, &record).in_folder(folder.name()), Detail::read(&folder, &record));
+        let judged = JudgedRun { has_folder: false, ..judged };
         write_page(site, &run.folder, judged.page_document(&detail, RecordFiles::Unpublished))?;
     }
     for IndexedHunt { folder, hunt, .. } in &hunts {

@@ -27,6 +27,8 @@ pub struct JudgedRun<'a> {
     pub(crate) folder: PathBuf,
     /// The packed run that holds this folder, if that is how the reader has it.
     pub(crate) archive: Option<PathBuf>,
+    /// Whether the reader has the folder itself, and not a packed run or a published page.
+    pub(crate) has_folder: bool,
     /// Whether times are nanoseconds from the start of the run.
     pub(crate) has_clock: bool,
     pub(crate) anomalies: Vec<Anomaly>,
@@ -86,6 +88,7 @@ impl<'a> JudgedRun<'a> {
             run,
             folder: PathBuf::from(&run.folder),
             archive: None,
+            has_folder: false,
             has_clock: true,
             anomalies,
             episodes,
@@ -103,7 +106,7 @@ impl<'a> JudgedRun<'a> {
 
     /// Says how commands name the run folder.
     pub fn in_folder(self, folder: impl Into<PathBuf>) -> JudgedRun<'a> {
-        JudgedRun { folder: folder.into(), archive: None, ..self }
+        JudgedRun { folder: folder.into(), archive: None, has_folder: true, ..self }
     }
 
     /// Says where the run was read, which may be a packed run.
@@ -111,6 +114,7 @@ impl<'a> JudgedRun<'a> {
         if folder.is_temporary() {
             JudgedRun {
                 archive: Some(folder.origin().to_owned()),
+                has_folder: false,
                 ..self.in_folder(crate::archive::PACKED_FOLDER)
             }
         } else {

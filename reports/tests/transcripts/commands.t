@@ -110,6 +110,7 @@ The commands for one run.
 
     help:   chaos explain linearizable
     rerun:  chaos run scenarios/stale-leader.yaml --seed 7
+    report: chaos pack chaos-violation
     record: chaos-violation
   $ reports show load
   VALID  These measurements are valid: the load generator kept to its schedule.
@@ -189,6 +190,7 @@ The commands for one run.
 
   - **help:** `chaos explain linearizable`
   - **rerun:** `chaos run scenarios/stale-leader.yaml --seed 7`
+  - **report:** `chaos pack chaos-violation`
 
   chaos run, 15.0 s, 3 nodes, seed 7, 2026-01-02T03:04:05Z
 

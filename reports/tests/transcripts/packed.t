@@ -2,7 +2,7 @@ A packed run is read as it is, and its outputs go beside it. None names the temp
 
   $ mkdir unpacked; cp $PACKAGE/../chaos/records/raft/planted-bug.tar.gz a.tar.gz; cp a.tar.gz b.tar.gz
   $ export TMPDIR=$PWD/unpacked
-  > reports show a.tar.gz | has VIOLATION --but-not $TMPDIR &&
+  > reports show a.tar.gz | has VIOLATION --but-not $TMPDIR 'chaos pack' &&
   >   reports export a.tar.gz --format json 2>notes | has a.tar.gz --but-not $TMPDIR &&
   >   reports render a.tar.gz && reports trace a.tar.gz && reports compare a.tar.gz b.tar.gz 2>notes
   a.report.html

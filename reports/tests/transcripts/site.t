@@ -16,7 +16,7 @@ A site has the reports of all runs, and nothing else. The absolute path of the r
   site/index.html:<a href="./runs/suite/kill%20it/1/index.html"
   site/runs/one/index.html:<a href="../../index.html"
   site/runs/suite/kill it/1/index.html:<a href="../../../../index.html"
-  $ has '1 item could not be read' <site/index.html; ! grep -rl -e $PWD -e 'in history.jsonl' --include '*.html' site
+  $ has '1 item could not be read' <site/index.html; ! grep -rl -e $PWD -e 'in history.jsonl' -e 'chaos pack' --include '*.html' site
 
 A directory with other files is refused, and left as it is.
 

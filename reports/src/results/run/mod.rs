@@ -37,7 +37,7 @@ impl JudgedRun<'_> {
             document.about.clone_from(&manifest.about);
         }
         findings::add(self, &mut document);
-        document.next.extend(self.rerun());
+        document.next.extend(self.rerun().into_iter().chain(self.pack()));
         document.add(Section::new("untried", "").facts(faults::untried(run)));
         document.answer = tries::section(self).or(self.stages.as_ref().map(load::stages)).unwrap_or_default();
         // In a run with checks, the note on the latencies stands below them.
@@ -63,6 +63,14 @@ impl JudgedRun<'_> {
     fn rerun(&self) -> Option<Fact> {
         let command = Some(&self.run.manifest.as_ref()?.command).filter(|command| !command.is_empty())?;
         Some(Fact::code("rerun", format::command(command)))
+    }
+
+    /// The command that makes one file of a failed run, for a bug report.
+    fn pack(&self) -> Option<Fact> {
+        let outcome = self.run.verdict.as_ref()?.outcome;
+        let words = ["chaos".to_owned(), "pack".to_owned(), self.folder.display().to_string()];
+        (self.has_folder && matches!(outcome, Outcome::Violation | Outcome::Liveness))
+            .then(|| Fact::code("report", format::command(&words)))
     }
 
     /// For readers who do not know the tool, in the words of `chaos explain`.
