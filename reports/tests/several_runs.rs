@@ -77,6 +77,28 @@ fn an_index_links_to_the_pages_that_it_finds() {
 }
 
 #[test]
+fn an_index_finds_a_comparison_by_any_name_and_no_other_page() {
+    let folder = two_sides(false);
+    let read = |file: &str| fs::read_to_string(folder.path().join(file)).unwrap();
+    fs::write(folder.path().join("mine.html"), "<main>comparison</main>").unwrap();
+    for command in [
+        "compare a1 b1 --out two.html",
+        "compare a1 a2 b1 --out all.html",
+        "render a1 --out one.html",
+        "index .",
+    ] {
+        output_of(folder.path(), command);
+    }
+    let index = read("index.html");
+    for (file, is_listed) in
+        [("two.html", true), ("all.html", true), ("one.html", false), ("mine.html", false)]
+    {
+        assert_eq!(index.contains(&format!("href=\"./{file}\"")), is_listed, "{file}");
+    }
+    assert!(read("two.html").contains("<nav><a href=\"./index.html\">"));
+}
+
+#[test]
 fn a_page_leads_back_to_the_pages_that_exist() {
     let folder = tempfile::tempdir().unwrap();
     let runs = folder.path().join("runs");

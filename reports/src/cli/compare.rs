@@ -10,6 +10,7 @@ use super::sides::{ComparisonArgs, read_columns};
 use super::{CommandError, place_of, print, print_path, write_page};
 use crate::compare::{NOISE, checks, compare};
 use crate::document::Depth;
+use crate::index::COMPARISON_PAGE;
 use crate::side_by_side::SideBySide;
 use crate::{ColorMode, Compared};
 
@@ -35,7 +36,7 @@ impl CompareArgs {
             return self.show(&columns);
         }
         let sides = self.sides.read()?;
-        let out = self.out.unwrap_or_else(|| sides.new[0].folder.output("comparison.html"));
+        let out = self.out.unwrap_or_else(|| sides.new[0].folder.output(COMPARISON_PAGE));
         let differences = sides.differences();
         let (mut comparison, mut findings) = (None, findings_in(&Vec::from_iter(&sides.new), false));
         if !differences.iter().any(|(_, difference)| difference.blocks) {
@@ -77,7 +78,7 @@ impl CompareArgs {
     }
 
     fn show(self, columns: &SideBySide) -> Result<(), CommandError> {
-        let out = self.out.unwrap_or_else(|| "comparison.html".into());
+        let out = self.out.unwrap_or_else(|| COMPARISON_PAGE.into());
         write_page(&out, &columns.document(place_of(&out)).page())?;
         if self.json {
             return Ok(print(format!("{:#}\n", columns.json()))?);

@@ -54,7 +54,7 @@ impl Compared<'_> {
             Vec::from_iter(broken.into_iter().chain(findings).chain(undecided).chain([self.performance()]));
         all.sort_by_key(|headline| headline.tone != Tone::Bad);
         let mut document = Document::new(columns.title(), all.remove(0));
-        document.kind.push("comparison".to_owned());
+        document.kind.push(crate::index::OF_TWO_SIDES.to_owned());
         for ((side, runs), column) in
             [("base", &sides.base), ("new", &sides.new)].into_iter().zip(&columns.columns)
         {

@@ -14,7 +14,7 @@ use super::chart::{
 use super::document::{badge, class, section};
 use super::shell;
 use crate::document::{Cell, Column, Fact, Section, Table};
-use crate::index::{Benchmark, COMPARISON_PAGE, Index, IndexedHunt, IndexedRun, mutants};
+use crate::index::{Benchmark, COMPARISON, Index, IndexedHunt, IndexedRun, mutants};
 use crate::row;
 use crate::view::hunt as view;
 
@@ -75,7 +75,7 @@ fn hunts(hunts: &[IndexedHunt]) -> Section {
 fn pages(index: &Index) -> Section {
     let rows = index.pages.iter().map(|(page, kind)| {
         // A comparison is not about the runs beside it.
-        let folder = page.parent().filter(|_| !page.ends_with(COMPARISON_PAGE));
+        let folder = page.parent().filter(|_| *kind != COMPARISON);
         let runs =
             index.runs.iter().filter(|run| folder.is_some_and(|folder| run.folder.starts_with(folder)));
         let runs = Vec::from_iter(runs);

@@ -2,8 +2,7 @@
 //!
 //! Only pages that exist are linked. Whoever writes a page after those of its parts calls [`link_back`].
 
-use std::fs::{self, File};
-use std::io::Read;
+use std::fs;
 use std::path::Path;
 
 use edges::input::read_document;
@@ -11,14 +10,12 @@ use maud::{Html, html};
 use record::format::printable;
 use record::{GALLERY_PAGE, HUNT_FILE, HUNT_PAGE, MANIFEST_FILE, OutputFile, REPORT_FILE};
 
-use super::{COMPARISON_PAGE, DEPTH_MAX, HUNT_DEPTH, INDEX_PAGE, folders_in, wholes_in};
+use super::{DEPTH_MAX, HUNT_DEPTH, INDEX_PAGE, comparisons_in, folders_in, head_of, wholes_in};
 use crate::document::Place;
 use crate::side_by_side::RESULTS_PAGE;
 
 /// The text of the link to an index.
 pub(crate) const TO_INDEX: &str = "All runs";
-/// The title of a page is within so many bytes of its start.
-const HEAD_BYTES: u64 = 1024;
 
 /// The pages that one at this path is part of, the outermost first, each with its relative URL.
 pub(crate) fn above(page: &Path) -> Vec<(&'static str, String)> {
@@ -41,10 +38,7 @@ pub(crate) fn above(page: &Path) -> Vec<(&'static str, String)> {
 
 /// Whether `reports index` has written this file.
 fn is_index(file: &Path) -> bool {
-    let mut head = Vec::new();
-    file.is_file()
-        && File::open(file).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head)).is_ok()
-        && String::from_utf8_lossy(&head).contains("content=\"no-referrer\"><title>Runs: ")
+    head_of(file).contains("content=\"no-referrer\"><title>Runs: ")
 }
 
 /// The links at the top of a page. They come first in its `main`.
@@ -58,8 +52,8 @@ pub fn link_back(directory: &Path) {
 }
 
 fn link_within(directory: &Path, depth: usize) {
-    for name in [REPORT_FILE, RESULTS_PAGE, HUNT_PAGE, GALLERY_PAGE, COMPARISON_PAGE] {
-        let page = directory.join(name);
+    let named = [REPORT_FILE, RESULTS_PAGE, HUNT_PAGE, GALLERY_PAGE].map(|name| directory.join(name));
+    for page in named.into_iter().chain(comparisons_in(directory)) {
         if let Some(Err(error)) = relinked(&page).map(|text| OutputFile::write(&page, text.as_bytes())) {
             edges::say!(
                 "warning: cannot add the way back to {}: {error}",

@@ -6,6 +6,7 @@ mod above;
 mod criterion;
 pub mod mutants;
 
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -27,6 +28,13 @@ use crate::view::{self, JudgedRun, Traffic, cost};
 pub(crate) const INDEX_PAGE: &str = "index.html";
 /// The default name of the page of a comparison.
 pub(crate) const COMPARISON_PAGE: &str = "comparison.html";
+/// The kind of a page that compares runs, as the index names it.
+pub(crate) const COMPARISON: &str = "Comparison";
+/// How the documents of comparisons name their kind: that of two sides, and that of columns.
+pub(crate) const OF_TWO_SIDES: &str = "comparison";
+pub(crate) const OF_COLUMNS: &str = "measured by Whitewater, as the clients saw it";
+/// The header of a page follows its style sheet, within so many bytes of its start.
+const HEAD_BYTES: u64 = 64 * 1024;
 /// Maximum depth of run folders: suite, scenario, run.
 const DEPTH_MAX: usize = 4;
 /// Depth of the runs in a hunt, whose page links to them: `shrunk`, the find, `example`.
@@ -48,6 +56,31 @@ fn wholes_in(directory: &Path) -> impl Iterator<Item = (&'static str, &'static s
         .into_iter()
         .filter(move |(_, record, page)| has(record) && has(page))
         .map(|(name, _, page)| (name, page))
+}
+
+/// The beginning of a page; empty if that is no file, or cannot be read.
+fn head_of(page: &Path) -> String {
+    let mut head = Vec::new();
+    let is_read = page.is_file()
+        && fs::File::open(page).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head)).is_ok();
+    if is_read { String::from_utf8_lossy(&head).into_owned() } else { String::new() }
+}
+
+/// The pages of comparisons in a directory. Their names are the user's choice, so their headers tell them.
+fn comparisons_in(directory: &Path) -> Vec<PathBuf> {
+    let is_comparison = |page: &PathBuf| {
+        let head = head_of(page);
+        let kind = head.split_once("<header><p class=\"kind\">").map_or("", |(_, kind)| kind);
+        kind.starts_with(OF_TWO_SIDES) || kind.starts_with(OF_COLUMNS)
+    };
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    entries
+        .filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_file()))
+        .map(|entry| entry.path())
+        .filter(|page| page.extension().is_some_and(|extension| extension == "html" || extension == "htm"))
+        .filter(|page| wholes_in(directory).all(|(_, whole)| !page.ends_with(whole)))
+        .filter(|page| page.ends_with(COMPARISON_PAGE) || is_comparison(page))
+        .collect()
 }
 
 /// The directories in one, without symbolic links.
@@ -125,9 +158,11 @@ impl Index {
     fn collect(&mut self, root: &Path, folder: &Path, mut depth: usize, hunts: &mut Vec<IndexedHunt>) {
         let relative = folder.strip_prefix(root).unwrap_or(folder);
         let has = |file: &str| folder.join(file).is_file();
-        let comparison = has(COMPARISON_PAGE).then_some(("Comparison", COMPARISON_PAGE));
-        let pages = wholes_in(folder).filter(|(_, page)| *page != HUNT_PAGE).chain(comparison);
+        let pages = wholes_in(folder).filter(|(_, page)| *page != HUNT_PAGE);
         self.pages.extend(pages.map(|(kind, page)| (relative.join(page), kind)));
+        let comparisons = comparisons_in(folder).into_iter();
+        self.pages
+            .extend(comparisons.filter_map(|page| Some((relative.join(page.file_name()?), COMPARISON))));
         if has(MANIFEST_FILE) {
             match IndexedRun::read(root, folder) {
                 Ok(run) => self.runs.push(run),

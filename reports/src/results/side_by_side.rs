@@ -16,7 +16,7 @@ impl SideBySide {
     pub fn document(&self, place: Place<'_>) -> Document {
         let figures = Figures::of(self);
         let mut document = Document::new(self.title(), self.headline(&figures));
-        document.kind.push("measured by Whitewater, as the clients saw it".to_owned());
+        document.kind.push(crate::index::OF_COLUMNS.to_owned());
         if self.columns.iter().any(|column| column.label.store.starts_with("raft ")) {
             document.kind.push("“raft” is its own store, and not for production".to_owned());
         }
