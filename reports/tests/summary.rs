@@ -136,9 +136,9 @@ fn verdicts_name_the_limit_and_closed_loops_have_no_plan() {
     assert!(summary(&run).starts_with("VALID") && summary(&run).contains("kept to its schedule"));
     let load = run.load.as_mut().unwrap();
     load.verdict = LoadVerdict::Overloaded("many waited".into());
-    assert!(
-        summary(&run).starts_with("OVERLOADED The store, not the load generator, was the limit: many waited")
-    );
+    let text = summary(&run);
+    assert_eq!(text.lines().next(), Some("OVERLOADED The store, not the load generator, was the limit."));
+    assert_eq!(text.matches("many waited").count(), 1, "{text}");
     let load = run.load.as_mut().unwrap();
     load.verdict = LoadVerdict::Valid;
     load.kind = LoopKind::Closed;

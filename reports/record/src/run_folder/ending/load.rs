@@ -118,7 +118,9 @@ fn after_errors(load: &Load, otherwise: Ending) -> Ending {
     let more = match (otherwise.kind, &load.verdict) {
         (EndingKind::Valid, _) => "Latencies cover only the others.".to_owned(),
         // A store that fails is not cleared by a busy generator.
-        (EndingKind::GeneratorBound, LoadVerdict::GeneratorBound(why)) => format!("Besides, {why}"),
+        (EndingKind::GeneratorBound, LoadVerdict::GeneratorBound(why)) => {
+            format!("Besides, the load generator did not keep up.\n{why}")
+        }
         (EndingKind::ThresholdFailed, _) => format!("Threshold failed: {}", otherwise.reason),
         _ => otherwise.reason,
     };
@@ -139,10 +141,10 @@ fn validity(load: &Load) -> (EndingKind, String) {
             (EndingKind::Valid, format!("These measurements are valid: {why}."))
         }
         LoadVerdict::Overloaded(why) => {
-            (EndingKind::Overloaded, format!("The store, not the load generator, was the limit: {why}"))
+            (EndingKind::Overloaded, format!("The store, not the load generator, was the limit.\n{why}"))
         }
         LoadVerdict::GeneratorBound(why) => {
-            (EndingKind::GeneratorBound, format!("The load generator, not the store, was the limit: {why}"))
+            (EndingKind::GeneratorBound, format!("The load generator, not the store, was the limit.\n{why}"))
         }
         LoadVerdict::Noisy(why) => {
             (EndingKind::Noisy, format!("These results may not be reproducible: {why}"))
@@ -236,8 +238,8 @@ mod tests {
             };
             Ending::of_validity(&load).reason
         };
-        assert!(reason(0).contains("not the store"));
-        assert!(reason(50).ends_with("unknown). Besides, it was late"));
+        assert_eq!(reason(0), "The load generator, not the store, was the limit.\nit was late");
+        assert!(reason(50).ends_with("unknown). Besides, the load generator did not keep up.\nit was late"));
     }
 
     #[test]
