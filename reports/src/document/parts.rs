@@ -157,11 +157,13 @@ pub struct Row {
     pub(crate) cells: Vec<Cell>,
     /// The style of the row on a page.
     pub(crate) class: String,
+    /// What the filter of a page finds the row by.
+    pub(crate) words: Option<String>,
 }
 
 impl<T: Into<Cell>> FromIterator<T> for Row {
     fn from_iter<I: IntoIterator<Item = T>>(cells: I) -> Row {
-        Row { cells: cells.into_iter().map(Into::into).collect(), class: String::new() }
+        Row { cells: cells.into_iter().map(Into::into).collect(), ..Row::default() }
     }
 }
 
@@ -209,6 +211,7 @@ impl Table {
         let row = |row: &Row| Row {
             cells: kept.iter().map(|&one| row.cells[one].clone()).collect(),
             class: row.class.clone(),
+            words: row.words.clone(),
         };
         let columns = kept.iter().map(|&one| self.columns[one].clone()).collect();
         let omission = (!omitted.is_empty()).then(|| more(omitted.len(), "row"));

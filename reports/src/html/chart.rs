@@ -69,20 +69,9 @@ impl Column<'_> {
     }
 }
 
-/// A table, which scrolls if it is too wide for the screen. `class` sets its style.
-pub(super) fn table(class: &str, columns: &[Column], rows: &Html) -> Html {
-    html! { div.scroll { table.(class) { (head(columns)) tbody { (rows) } } } }
-}
-
 /// The text of a cell; a dash if there is no value.
 pub(super) fn or_dash<T>(value: Option<T>, text: impl FnOnce(T) -> String) -> String {
     value.map_or_else(|| "–".into(), text)
-}
-
-fn head(columns: &[Column]) -> Html {
-    html! {
-        thead { tr { @for column in columns { th.(column.class()) scope="col" { (column.name()) } } } }
-    }
 }
 
 /// A time range, and the cells for it.
@@ -137,7 +126,7 @@ impl Table {
         html! {
             div.scroll {
                 table.data id=(id) {
-                    (head(&self.head))
+                    thead { tr { @for column in &self.head { th.(column.class()) scope="col" { (column.name()) } } } }
                     tbody {
                         @for ((from, to), cells) in &self.rows {
                             tr data-a=(from / 1000) data-b=(to / 1000) {

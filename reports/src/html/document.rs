@@ -141,7 +141,9 @@ fn facts(facts: &[Fact]) -> Html {
 }
 
 pub(super) fn table(table: &Table) -> Html {
-    let (table, omission) = table.shown(Depth::Page, ROWS_MAX);
+    // A filter has to find every row.
+    let is_filtered = table.rows.iter().any(|row| row.words.is_some());
+    let (table, omission) = table.shown(Depth::Page, if is_filtered { usize::MAX } else { ROWS_MAX });
     let classes =
         Vec::from_iter(table.columns.iter().map(|one| if one.is_number { "number" } else { "text" }));
     html! {
@@ -150,7 +152,7 @@ pub(super) fn table(table: &Table) -> Html {
                 thead { tr { @for (column, class) in table.columns.iter().zip(&classes) { th.(class) scope="col" { (column.title) } } } }
             }
             tbody { @for row in &table.rows {
-                tr class=[Some(&row.class).filter(|class| !class.is_empty())] {
+                tr class=[Some(&row.class).filter(|class| !class.is_empty())] data-words=[row.words.as_deref()] {
                     @for (one, class) in row.cells.iter().zip(&classes) { td.(class) { (cell(one)) } }
                 }
             } }

@@ -7,13 +7,9 @@ use maud::{Html, html};
 use record::{Label, RunKind, format};
 
 use super::axis::px;
-use super::chart::{
-    self,
-    Column::{Number, Text},
-};
 use super::document::{badge, class, section};
 use super::shell;
-use crate::document::{Cell, Column, Fact, Section, Table};
+use crate::document::{Cell, Column, Fact, Row, Section, Table};
 use crate::index::{Benchmark, COMPARISON, Index, IndexedHunt, IndexedRun, mutants};
 use crate::row;
 use crate::view::hunt as view;
@@ -105,26 +101,23 @@ fn store(label: Option<&Label>) -> Html {
     }
 }
 
-/// Unlike a table of a document, this one has all its rows, each with the words for the filter.
 fn runs(runs: &[IndexedRun]) -> Section {
-    let table = html! {
+    let filter = html! {
         @if !runs.is_empty() {
             p hidden { label { "Filter " input #filter type="search" placeholder="name, store, commit, seed=7 …"; } " " span #found.muted {} }
-            (chart::table("data", &[
-                Text("run"), Text("store"), Text("result"), Text("started"), Text("commit"), Number("seed"), Number("ok/s"),
-                Number("p99"), Number("without a write"), Number("writes lost"),
-            ], &html! {
-                @for run in runs { (run_row(run)) }
-            }))
         }
     };
-    Section::new("runs", "All runs, newest first").drawing(table).remarks([
-        "The last two columns are the cost of the costliest fault of the run. A write that was lost does not end the time without a \
+    let texts = ["run", "store", "result", "commit"].map(Column::text);
+    let numbers = ["started", "seed", "ok/s", "p99", "without a write", "writes lost"].map(Column::number);
+    let table = Table::new(texts.into_iter().chain(numbers), runs.iter().map(run_row));
+    let legend = runs.iter().any(|run| run.cost.is_some()).then_some(
+        "Without a write, writes lost: the cost of the costliest fault of the run. A write that was lost does not end the time without a \
          write. ≥: it may be longer. –: not measured.",
-    ])
+    );
+    Section::new("runs", "All runs, newest first").drawing(filter).table(table).remarks(legend)
 }
 
-fn run_row(run: &IndexedRun) -> Html {
+fn run_row(run: &IndexedRun) -> Row {
     let manifest = &run.manifest;
     let commit = manifest.commit.as_deref().unwrap_or("–");
     let short: String = commit.chars().take(10).collect();
@@ -141,21 +134,20 @@ fn run_row(run: &IndexedRun) -> Html {
         manifest.started_at,
         run.folder.display()
     );
-    html! {
-        tr data-words=(words.to_lowercase()) {
-            th scope="row" {
-                @if let Some(page) = &run.page { a href=(format::relative_url(page)) { (manifest.name) } } @else { (manifest.name) }
-            }
-            td { (store(run.label.as_ref())) }
-            td { (badge(run.tone, &run.word)) }
-            td.nowrap { (manifest.started_at) }
-            td { code { (short) } }
-            td.number { (manifest.seed) }
-            td.number { (chart::or_dash(run.ok_rate, format::rate)) }
-            td.number { (chart::or_dash(run.p99, format::duration)) }
-            @for measure in 0..2 { td.number { (chart::or_dash(run.cost.as_ref(), |cost| cost[measure].clone())) } }
-        }
-    }
+    let cost = |measure: usize| Cell::measured(run.cost.as_ref(), |cost| cost[measure].clone());
+    let row = row![
+        Cell::from(&manifest.name).link(run.page.as_deref().map(format::relative_url)),
+        Cell::default().drawn(store(run.label.as_ref())),
+        Cell::badge(run.tone, &run.word),
+        Cell::code(short),
+        &manifest.started_at,
+        manifest.seed.to_string(),
+        Cell::measured(run.ok_rate, format::rate),
+        Cell::measured(run.p99, format::duration),
+        cost(0),
+        cost(1),
+    ];
+    Row { words: Some(words.to_lowercase()), ..row }
 }
 
 /// Trends of each scenario or load on each store, from the oldest run to the newest.

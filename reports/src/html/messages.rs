@@ -7,7 +7,9 @@ use maud::{Html, html};
 use record::{Messages, PassedMessage, format};
 
 use super::axis::px;
-use super::{chart, fold};
+use super::{chart, document, fold};
+use crate::document::{Column, Table};
+use crate::row;
 
 /// Maximum number of messages in the diagram.
 const DRAWN_MAX: usize = 150;
@@ -94,16 +96,10 @@ fn arrow(message: &PassedMessage, from: f64, to: f64, top: f64) -> Html {
 }
 
 fn table(drawn: &[PassedMessage]) -> Html {
-    use chart::Column::{Number, Text};
-    html! {
-        (chart::table("data", &[Number("sent"), Number("arrived"), Text("from"), Text("to"), Text("message")], &html! {
-            @for message in drawn {
-                tr {
-                    td.number { (format::timestamp(message.sent)) }
-                    td.number { (message.arrived.map_or_else(|| "not by the end".into(), format::timestamp)) }
-                    td { (message.from) } td { (message.to) } td.text { (message.text) }
-                }
-            }
-        }))
-    }
+    let rows = drawn.iter().map(|message| {
+        let arrived = message.arrived.map_or_else(|| "not by the end".to_owned(), format::timestamp);
+        row![format::timestamp(message.sent), arrived, &message.from, &message.to, &message.text]
+    });
+    let columns = ["sent", "arrived"].map(Column::number).into_iter();
+    document::table(&Table::new(columns.chain(["from", "to", "message"].map(Column::text)), rows))
 }

@@ -6,15 +6,13 @@ use maud::{Html, html};
 use record::{Event, EventKind, FaultWindow, Nanos, Witness, format};
 
 use super::axis::{LEFT, RIGHT, TimeAxis, px};
-use super::chart::{
-    self,
-    Column::{Number, Text},
-    Spanned,
-};
-use super::proof;
+use super::chart::{self, Spanned};
 use super::record_files::RecordFiles;
 use super::rows::text_width;
+use super::{document, proof};
 use crate::detail::{NEIGHBOURS_MAX, Operation, WitnessContext};
+use crate::document::{Cell, Column, Table};
+use crate::row;
 use crate::view::{operation_text, operation_text_in};
 
 const TOP: f64 = 6.0;
@@ -167,25 +165,30 @@ fn truncated(text: &str, room: f64) -> String {
 
 fn table(operations: &[&Operation]) -> Html {
     let exact_time = |time: Nanos| format!("{}.{:09} s", time / 1_000_000_000, time % 1_000_000_000);
-    html! {
-        (chart::table("data", &[
-            Number("process"), Text("operation"), Text("key"), Number("start"), Number("end"), Text("node"),
-            Number("term"), Number("index"), Text("error"),
-        ], &html! {
-            @for (invoke, end) in operations.iter().copied() {
-                @let response = end.as_ref();
-                tr {
-                    td.number { (invoke.process) }
-                    td.text { (operation_text(invoke, response)) }
-                    td.text { (invoke.key) }
-                    td.number { (exact_time(invoke.time)) }
-                    td.number { @match response { Some(e) => (exact_time(e.time)), None => "never" } }
-                    td.text { (response.and_then(|e| e.node.as_deref()).unwrap_or("–")) }
-                    td.number { (chart::or_dash(response.and_then(|e| e.term), |n| n.to_string())) }
-                    td.number { (chart::or_dash(response.and_then(|e| e.index), |n| n.to_string())) }
-                    td.text { (response.and_then(|e| e.error.as_deref()).unwrap_or("")) }
-                }
-            }
-        }))
-    }
+    let rows = operations.iter().map(|(invoke, end)| {
+        let end = end.as_ref();
+        row![
+            invoke.process.to_string(),
+            operation_text(invoke, end),
+            &*invoke.key,
+            exact_time(invoke.time),
+            end.map_or_else(|| "never".to_owned(), |end| exact_time(end.time)),
+            Cell::measured(end.and_then(|end| end.node.as_deref()), str::to_owned),
+            Cell::measured(end.and_then(|end| end.term), |term| term.to_string()),
+            Cell::measured(end.and_then(|end| end.index), |index| index.to_string()),
+            end.and_then(|end| end.error.as_deref()).unwrap_or(""),
+        ]
+    });
+    let columns = [
+        Column::number("process"),
+        Column::text("operation"),
+        Column::text("key"),
+        Column::number("start"),
+        Column::number("end"),
+        Column::text("node"),
+        Column::number("term"),
+        Column::number("index"),
+        Column::text("error"),
+    ];
+    document::table(&Table::new(columns, rows))
 }
