@@ -27,10 +27,10 @@ mod view;
 use std::path::PathBuf;
 
 pub use archive::{is_archive, open_run, private_directory, write_archive};
-pub use cli::compared::Compared;
+pub use cli::compared::{Compared, check_headlines};
 pub use cli::findings::{Finding, FindingKind, findings_between, findings_in};
 pub use cli::results::{ResultArgs, append_markdown, open_output};
-pub use cli::sides::{deciding_checks_of, read_columns, wants_columns};
+pub use cli::sides::{read_columns, wants_columns};
 pub use colour::ColorMode;
 pub use formats::{SUMMARY_VERSION, summary_json, trace};
 pub use html::render;

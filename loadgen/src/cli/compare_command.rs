@@ -10,17 +10,16 @@ use clap::{Args, ValueEnum};
 use edges::output::Destination;
 use reports::cli::{ComparisonArgs, RUNS_MAX, RecordedRun, Sides};
 use reports::compare::{
-    Comparison, ComparisonVerdict, Difference, NOISE, compare, format_differences, refusal,
+    Comparison, ComparisonVerdict, Difference, NOISE, checks, compare, format_differences, refusal,
 };
-use reports::document::{Depth, Place};
+use reports::document::{Depth, Headline, Place};
 use reports::{
-    ColorMode, Compared, Finding, SideBySide, append_markdown, findings_between, open_output, read_columns,
-    wants_columns,
+    ColorMode, Compared, Finding, SideBySide, append_markdown, check_headlines, findings_between,
+    open_output, read_columns, wants_columns,
 };
 use serde_json::{Value, json};
 
 use super::compare_gates::{Gates, code_of};
-use super::compared_checks::ComparedChecks;
 use super::ratio_file::{RatioArgs, RatioTask};
 use super::tally::Tally;
 use super::{CommandError, INVALID, USAGE, live_compare};
@@ -181,7 +180,7 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
         }
         _ => None,
     };
-    let checked = ComparedChecks::of(&sides);
+    let checked = check_headlines(&sides);
     let code = match &ratios {
         Some(ratios) => ratios.code,
         None if blocked => USAGE,
@@ -193,7 +192,7 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
     }
     failures.sort_by_key(|failure| failure.kind);
     let code = failures.first().filter(|_| [0, INVALID].contains(&code)).map_or(code, code_of);
-    let mut findings = Vec::from_iter(checked.sentence());
+    let mut findings = Vec::from_iter(checked.iter().flatten().take(1).map(Headline::to_string));
     findings.extend(failures.iter().map(Finding::to_string));
     let shown = (!blocked).then_some(&comparison);
     let compared = Compared {
@@ -208,7 +207,7 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
         written(append_markdown(args.summary.as_deref().zip(summary.as_ref()), &document), code)?;
     }
     if let Some((path, page)) = args.page.as_deref().zip(page) {
-        write_page(&page, path, &compared.page(place(&page, path)), code)?;
+        write_page(&page, path, &compared.page_document(place(&page, path)).page(), code)?;
     }
     let code = with_tallies(code, &sides);
     if args.json {
@@ -219,7 +218,8 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
             None => {
                 document["noise"] = json!(args.noise.0);
                 document["comparison"] = json!(comparison);
-                document["checks"] = json!(checked.all);
+                let [base, new] = [&sides.base, &sides.new].map(|runs| runs.iter().map(|run| &run.run));
+                document["checks"] = json!(checks(base, new));
             }
         }
         edges::streams::print(format!("{document:#}\n"));
@@ -423,10 +423,10 @@ fn exit_code(comparison: &Comparison, fail_on: Option<FailOn>) -> u8 {
 }
 
 /// The exit code, which would be `code` without checks.
-fn with_checks(code: u8, checked: &ComparedChecks, fail_on: Option<FailOn>) -> u8 {
+fn with_checks(code: u8, [broken, undecided]: &[Option<Headline>; 2], fail_on: Option<FailOn>) -> u8 {
     match code {
-        _ if !checked.violations.is_empty() => REGRESSION,
-        0 if !checked.inconclusive.is_empty() && fail_on == Some(FailOn::Undecided) => INVALID,
+        _ if broken.is_some() => REGRESSION,
+        0 if undecided.is_some() && fail_on == Some(FailOn::Undecided) => INVALID,
         code => code,
     }
 }

@@ -10,7 +10,6 @@ mod base36;
 mod cleanup_command;
 mod compare_command;
 mod compare_gates;
-mod compared_checks;
 mod coordinate_command;
 mod interrupt;
 mod live_compare;

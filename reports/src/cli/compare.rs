@@ -52,8 +52,8 @@ impl CompareArgs {
             noise: NOISE,
             findings: &findings,
         };
-        write_page(&out, &compared.page(place_of(&out)))?;
-        let document = compared.document(place_of(&out));
+        let document = compared.page_document(place_of(&out));
+        write_page(&out, &document.page())?;
         let headline = document.headline();
         if self.json {
             let result = json!({
@@ -79,13 +79,12 @@ impl CompareArgs {
 
     fn show(self, columns: &SideBySide) -> Result<(), CommandError> {
         let out = self.out.unwrap_or_else(|| COMPARISON_PAGE.into());
-        write_page(&out, &columns.document(place_of(&out)).page())?;
+        let document = columns.document(place_of(&out));
+        write_page(&out, &document.page())?;
         if self.json {
             return Ok(print(format!("{:#}\n", columns.json()))?);
         }
-        edges::streams::say_whole(
-            columns.document(place_of(&out)).text(Depth::Brief, ColorMode::Never).trim_end(),
-        );
+        edges::streams::say_whole(document.text(Depth::Brief, ColorMode::Never).trim_end());
         print_path(&out)
     }
 }

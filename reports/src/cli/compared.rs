@@ -7,7 +7,7 @@ use super::findings::{Finding, FindingKind};
 use super::sides::{RecordedRun, columns_of, deciding_checks_of, for_people};
 use crate::compare::{
     Change, CheckComparison, Comparison, ComparisonVerdict, Difference, MetricComparison, Tally, Trial,
-    found_in_new, noteworthy,
+    checks, found_in_new, noteworthy,
 };
 use crate::detail::Detail;
 use crate::document::{self, Cell, Column, Depth, Document, Fact, Headline, Place, Section, Table, Tone};
@@ -29,26 +29,28 @@ pub struct Compared<'a> {
     pub findings: &'a [Finding],
 }
 
+/// What the checks of the new runs have found: their violations, and what is inconclusive.
+pub fn check_headlines(sides: &Sides) -> [Option<Headline>; 2] {
+    let (base, new) = (sides.base.iter().map(|run| &run.run), sides.new.iter().map(|run| &run.run));
+    let broken = found_in_new(&deciding_checks_of(sides), |tally| tally.broken);
+    let undecided = found_in_new(&checks(base, new), |tally| tally.undecided);
+    [
+        (Tone::Bad, "Broken", "the new runs have violations", broken),
+        (Tone::Warning, "Inconclusive", "some checks of the new runs are inconclusive", undecided),
+    ]
+    .map(|(tone, word, what, found)| {
+        (!found.is_empty()).then(|| Headline::new(tone, word, format!("{what}: {found}")))
+    })
+}
+
 impl Compared<'_> {
     /// Violations of the new side come first, then what fails whatever the metrics say, and then the metrics.
     pub fn document(&self, place: Place<'_>) -> Document {
         let (sides, columns, checks) = (self.sides, columns_of(self.sides), deciding_checks_of(self.sides));
-        let broken = Some(found_in_new(&checks, |tally| tally.broken)).filter(|checks| !checks.is_empty());
-        let broken = broken.map(|checks| {
-            Headline::new(Tone::Bad, "Broken", format!("the new runs have violations: {checks}"))
-        });
+        let [broken, undecided] = check_headlines(sides);
         let findings = self.findings.iter().map(|finding| {
             let tone = if finding.kind == FindingKind::NoConclusion { Tone::Warning } else { Tone::Bad };
             Headline::new(tone, finding.word(), &finding.reason)
-        });
-        let undecided =
-            Some(found_in_new(&checks, |tally| tally.undecided)).filter(|checks| !checks.is_empty());
-        let undecided = undecided.map(|checks| {
-            Headline::new(
-                Tone::Warning,
-                "Inconclusive",
-                format!("some checks of the new runs are inconclusive: {checks}"),
-            )
         });
         let mut all =
             Vec::from_iter(broken.into_iter().chain(findings).chain(undecided).chain([self.performance()]));
@@ -89,7 +91,7 @@ impl Compared<'_> {
     }
 
     /// The document with the latencies of all runs drawn.
-    pub fn page(&self, place: Place<'_>) -> String {
+    pub fn page_document(&self, place: Place<'_>) -> Document {
         let mut document = self.document(place);
         if self.comparison.is_some_and(|comparison| !comparison.metrics.is_empty()) {
             let sides = [("of-base", &self.sides.base), ("of-new", &self.sides.new)].into_iter();
@@ -104,7 +106,7 @@ impl Compared<'_> {
             document.draw_before("checks", curves(&totals).unwrap_or_default());
             document.script = crate::html::SCRIPT;
         }
-        document.page()
+        document
     }
 
     /// Why the numbers are inconclusive, one sentence each.

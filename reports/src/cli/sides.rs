@@ -99,7 +99,7 @@ pub fn read_columns(arguments: &ComparisonArgs, is_forced: bool) -> Result<Optio
 }
 
 /// The checks that may fail the comparison: an anomaly that the manual allows is no regression if the base has it too.
-pub fn deciding_checks_of(sides: &Sides) -> Vec<CheckComparison> {
+pub(crate) fn deciding_checks_of(sides: &Sides) -> Vec<CheckComparison> {
     let [base, new] = [&sides.base, &sides.new].map(|runs| Vec::from_iter(runs.iter().map(|run| &run.run)));
     deciding_checks(&base, &new)
 }

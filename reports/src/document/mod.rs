@@ -56,6 +56,13 @@ impl Headline {
     }
 }
 
+impl std::fmt::Display for Headline {
+    /// One printable line, such as `BROKEN: …`.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}: {}", self.word.to_uppercase(), record::format::printable(&self.reason))
+    }
+}
+
 impl From<&Ending> for Headline {
     fn from(ending: &Ending) -> Headline {
         use EndingKind as Kind;
