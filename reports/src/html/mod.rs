@@ -41,7 +41,7 @@ use record::{Check, CheckName, Outcome, Run, Timeline, format};
 pub(crate) use self::index::index_page;
 pub(crate) use self::record_files::RecordFiles;
 use crate::detail::Detail;
-use crate::document::{Cell, Document, Fact, Place, Section, Table};
+use crate::document::{Document, Place, Section, Table};
 use crate::side_by_side::Figures;
 use crate::view::{Finding, JudgedRun, Traffic};
 
@@ -79,22 +79,11 @@ impl JudgedRun<'_> {
 
     /// The document with the drawings of the run.
     pub(crate) fn page_document(&self, detail: &Detail, files: RecordFiles) -> Document {
-        let (run, mut document) = (self.run, self.document());
+        let (run, mut document) = (self.run, self.document_for_drawings());
         let (traffic, no_timeline) = (Traffic::of(run), Timeline::default());
         let timeline = run.timeline.as_ref().unwrap_or(&no_timeline);
         let (leading, _) = self.leading_finding();
         let proofs = proofs(self, leading.as_ref(), detail, files, timeline);
-        // The drawing of a proof of transactions has the same words.
-        if leading.as_ref().is_some_and(|leading| !leading.proofs.is_empty()) {
-            let is_proof = |fact: &Fact| fact.label == "proof";
-            if let Some(start) = document.evidence.iter().position(is_proof) {
-                let end =
-                    start + document.evidence[start..].iter().take_while(|fact| fact.table.is_none()).count();
-                let drawn =
-                    Fact::new("proof", Cell::from("drawn below").link(Some("#transactions".to_owned())));
-                document.evidence.splice(start..document.evidence.len().min(end + 1), [drawn]);
-            }
-        }
         let evidence = html! {
             (proofs.leading)
             div.evidence {

@@ -13,7 +13,7 @@ use crate::view::{self, Course, Finding, JudgedRun};
 /// Maximum number of events around a proof; the page has more.
 const EVENTS_MAX: usize = 12;
 
-pub(super) fn add(judged: &JudgedRun<'_>, document: &mut Document) {
+pub(super) fn add(judged: &JudgedRun<'_>, is_proof_drawn: bool, document: &mut Document) {
     let (leading, others) = judged.leading_finding();
     document.next.extend(judged.explain_command(leading.as_ref()).map(|command| Fact::code("help", command)));
     if let Some(leading) = &leading {
@@ -24,7 +24,7 @@ pub(super) fn add(judged: &JudgedRun<'_>, document: &mut Document) {
         let is_told = |text: &str| {
             document.statements.iter().chain([&document.headline.reason]).any(|told| told.contains(text))
         };
-        document.evidence = facts(judged, leading, is_told);
+        document.evidence = facts(judged, leading, is_proof_drawn, is_told);
         document.evidence.extend(Course::of(judged, leading).as_ref().map(events));
     }
     document.findings.extend(others.iter().map(|other| {
@@ -34,7 +34,7 @@ pub(super) fn add(judged: &JudgedRun<'_>, document: &mut Document) {
                 format::check_status(other.status),
                 &other.sentence,
             ),
-            facts: facts(judged, other, |text| other.sentence.contains(text))
+            facts: facts(judged, other, false, |text| other.sentence.contains(text))
                 .into_iter()
                 .chain(
                     other.found.and_then(|found| found.replay.as_ref()).and_then(|_| replay(judged, other)),
@@ -54,7 +54,7 @@ pub(crate) fn evidence_in(path: &Path, place: Place<'_>, told: &str) -> Vec<Fact
             JudgedRun::new(&run, folder.read_anomalies().unwrap_or_default()).in_folder(place.name(path));
         let (leading, others) = judged.leading_finding();
         let mut facts = Vec::from_iter(leading.iter().filter_map(|one| replay(&judged, one)));
-        facts.extend(leading.iter().flat_map(|one| self::facts(&judged, one, |text| told.contains(text))));
+        facts.extend(leading.iter().flat_map(|one| self::facts(&judged, one, false, |text| told.contains(text))));
         for other in &others {
             facts.push(Fact::new("also", &other.sentence));
             facts.extend(other.cause.as_ref().map(|cause| Fact::new("cause", cause)));
@@ -66,7 +66,12 @@ pub(crate) fn evidence_in(path: &Path, place: Place<'_>, told: &str) -> Vec<Fact
 }
 
 /// `is_told` says whether the reader has seen a text already.
-fn facts(judged: &JudgedRun<'_>, finding: &Finding<'_>, is_told: impl Fn(&str) -> bool) -> Vec<Fact> {
+fn facts(
+    judged: &JudgedRun<'_>,
+    finding: &Finding<'_>,
+    is_proof_drawn: bool,
+    is_told: impl Fn(&str) -> bool,
+) -> Vec<Fact> {
     let mut facts = Vec::from_iter(finding.lost.map(|(lost, all)| {
         let (label, rest) = if finding.check == CheckName::LostAppends.as_str() {
             ("appends", "kept")
@@ -76,7 +81,13 @@ fn facts(judged: &JudgedRun<'_>, finding: &Finding<'_>, is_told: impl Fn(&str) -
         Fact::new(label, Cell::default().drawn(crate::html::lost_writes(lost, all, rest))).at(Depth::Page)
     }));
     match (finding.proofs, finding.witness) {
-        ([first, others @ ..], _) => facts.extend(of_transactions(first, others)),
+        ([first, others @ ..], _) => {
+            let drawn = Fact::new("proof", Cell::from("drawn below").link(Some("#transactions".to_owned())));
+            facts.extend(if is_proof_drawn { vec![drawn] } else { of_transactions(first) });
+            facts.extend(transactions::models(first).map(|models| Fact::new("models", models)));
+            let titles = Vec::from_iter(others.iter().map(Proof::title));
+            facts.extend((!titles.is_empty()).then(|| Fact::new("also", titles.join(", "))));
+        }
         ([], Some(witness)) => facts.push(of_operations(witness, finding, judged.has_clock)),
         ([], None) => {
             facts.extend(finding.detail.filter(|text| !is_told(text)).map(|text| Fact::new("evidence", text)))
@@ -139,8 +150,8 @@ fn of_operations(witness: &Witness, finding: &Finding<'_>, has_clock: bool) -> F
     Fact::new("proof", key + &witness.sentence).with_table(Table::new(columns, rows).styled("data proof"))
 }
 
-/// A line for each edge, the conclusion with the transactions, and the models.
-fn of_transactions(proof: &Proof, others: &[Proof]) -> Vec<Fact> {
+/// A line for each edge, and the conclusion with the transactions.
+fn of_transactions(proof: &Proof) -> Vec<Fact> {
     let edges = proof.edges.iter().take(TRANSACTIONS_MAX);
     let clauses = edges.map(|edge| format!("{} ({});", edge.clause, edge.kind.as_str()));
     let omitted = proof.edges.len().saturating_sub(TRANSACTIONS_MAX);
@@ -148,9 +159,6 @@ fn of_transactions(proof: &Proof, others: &[Proof]) -> Vec<Fact> {
     let mut facts = Fact::lines("proof", clauses.chain(omission).chain([proof.conclusion.clone()]));
     let last = facts.pop().map(|last| last.with_table(transactions::table(proof)));
     facts.extend(last);
-    facts.extend(transactions::models(proof).map(|models| Fact::new("models", models)));
-    let titles = Vec::from_iter(others.iter().map(Proof::title));
-    facts.extend((!titles.is_empty()).then(|| Fact::new("also", titles.join(", "))));
     facts
 }
 

@@ -25,6 +25,15 @@ impl JudgedRun<'_> {
 
     /// The document, with the result of each check from this depth on.
     pub fn document_with_checks(&self, depth: Depth) -> Document {
+        self.assembled(depth, false)
+    }
+
+    /// The document of a page that draws the leading proof of transactions, with the same words.
+    pub(crate) fn document_for_drawings(&self) -> Document {
+        self.assembled(Depth::Full, true)
+    }
+
+    fn assembled(&self, depth: Depth, is_proof_drawn: bool) -> Document {
         let (run, traffic) = (self.run, Traffic::of(self.run));
         let mut document = Document::of_ending(run.name(), &run.ending());
         if let Some(manifest) = &run.manifest {
@@ -36,7 +45,7 @@ impl JudgedRun<'_> {
             document.store = Label::of(manifest).map(|label| label.to_string());
             document.about.clone_from(&manifest.about);
         }
-        findings::add(self, &mut document);
+        findings::add(self, is_proof_drawn, &mut document);
         document.next.extend(self.rerun().into_iter().chain(self.pack()));
         document.add(Section::new("untried", "").facts(faults::untried(run)));
         document.answer = tries::section(self).or(self.stages.as_ref().map(load::stages)).unwrap_or_default();
