@@ -14,7 +14,7 @@ use record::{Ending, EndingKind};
 
 pub use self::junit::{Case, Cases, NotWritten};
 pub use self::markdown::SUMMARY_BYTES_MAX;
-pub(crate) use self::parts::{Block, Style};
+pub(crate) use self::parts::{Block, Style, with_code};
 pub use self::parts::{Cell, Column, Fact, Row, Section, Table};
 pub use self::place::Place;
 pub(crate) use self::place::way_from;

@@ -17,6 +17,15 @@ pub(crate) enum Style {
     Badge(Tone),
 }
 
+/// Text in which names of settings stand between backticks.
+pub(crate) fn with_code(text: &str) -> Html {
+    // A store's own text may have a lone backtick.
+    if text.matches('`').count() % 2 == 1 {
+        return html! { (text) };
+    }
+    html! { @for (n, part) in text.split('`').enumerate() { @if n % 2 == 1 { code { (part) } } @else { (part) } } }
+}
+
 /// A piece of text in a fact or a table.
 #[derive(Clone, Default)]
 pub struct Cell {
@@ -48,12 +57,12 @@ impl Cell {
     /// Several texts, which a page puts below each other.
     pub(crate) fn list(items: impl IntoIterator<Item = String>) -> Cell {
         let items = Vec::from_iter(items);
-        Cell::from(items.join("; ")).drawn(html! { @for item in &items { div { (item) } } })
+        Cell::from(items.join("; ")).drawn(html! { @for item in &items { div { (with_code(item)) } } })
     }
 
     /// A text with items that a page shows only on request.
     pub(crate) fn folded(text: String, items: &[String]) -> Cell {
-        let drawing = html! { details { summary { (text) } @for item in items { div.muted { (item) } } } };
+        let drawing = html! { details { summary { (with_code(&text)) } @for item in items { div.muted { (with_code(item)) } } } };
         Cell::from(text).aside(format!("({})", items.join("; "))).drawn(drawing)
     }
 

@@ -102,3 +102,16 @@ fn markdown_keeps_its_ending_and_its_commands_and_counts_what_does_not_fit() {
         "{markdown}"
     );
 }
+
+#[test]
+fn a_page_shows_no_backticks_in_headings_figures_and_lists() {
+    let mut document = Document::new("run", Headline::new(Tone::Good, "Pass", "all is well"));
+    let facts = || [Fact::new("steps", Cell::list(["`a`".to_owned()]))];
+    document.add(Section::new("open", "`b`").facts(facts()));
+    document.add(Section::new("folded", "`c`").folded("`d`").facts(facts()));
+    document.add(Section::new("numbers", "").numbers([Fact::new("cost", Cell::from("1 s").aside("`e`"))]));
+    let page = document.page();
+    for name in ["a", "b", "c", "d", "e"] {
+        assert!(page.contains(&format!("<code>{name}</code>")), "{name}");
+    }
+}

@@ -5,7 +5,9 @@ use std::path::Path;
 use maud::{Html, html};
 
 use super::{fold, notes, shell};
-use crate::document::{Block, Cell, Depth, Document, Fact, Finding, Headline, Section, Style, Table, Tone};
+use crate::document::{
+    Block, Cell, Depth, Document, Fact, Finding, Headline, Section, Style, Table, Tone, with_code,
+};
 
 const ROWS_MAX: usize = 300;
 
@@ -72,15 +74,6 @@ pub(super) fn badge(tone: Tone, word: &str) -> Html {
     html! { span.badge.(class(tone)) { span aria-hidden="true" { (icon(tone)) } " " (word) } }
 }
 
-/// Text in which names of settings stand between backticks.
-pub(super) fn with_code(text: &str) -> Html {
-    // A store's own text may have a lone backtick.
-    if text.matches('`').count() % 2 == 1 {
-        return html! { (text) };
-    }
-    html! { @for (n, part) in text.split('`').enumerate() { @if n % 2 == 1 { code { (part) } } @else { (part) } } }
-}
-
 fn finding(number: usize, finding: &Finding) -> Html {
     let Headline { tone, word, reason } = &finding.headline;
     let heading = html! { (badge(*tone, &word.to_lowercase())) " " (with_code(reason)) };
@@ -104,7 +97,7 @@ pub(super) fn section(section: &Section) -> Html {
         _ if blocks.is_empty() || section.id.is_empty() => content,
         Some(hint) => fold::section(&section.id, &section.title, hint, &content),
         None => html! {
-            section id=(section.id) class=[class] { @if !section.title.is_empty() { h2 { (section.title) } } (content) }
+            section id=(section.id) class=[class] { @if !section.title.is_empty() { h2 { (with_code(&section.title)) } } (content) }
         },
     }
 }
@@ -114,7 +107,7 @@ fn block(block: &Block) -> Html {
         @match block {
             Block::Facts(all) => (facts(all)),
             Block::Numbers(all) => dl.tiles {
-                @for one in all { div { dt { (one.label) } dd { strong { (one.cell.text) } " " span { (one.cell.aside) } } } }
+                @for one in all { div { dt { (one.label) } dd { strong { (one.cell.text) } " " span { (with_code(&one.cell.aside)) } } } }
             },
             Block::Table(one) => (table(one)),
             Block::Notes(all) => ul { @for note in notes::merged(all) { li { (note) } } },

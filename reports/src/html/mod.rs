@@ -41,7 +41,7 @@ use record::{Check, CheckName, Outcome, Run, Timeline, format};
 pub(crate) use self::index::index_page;
 pub(crate) use self::record_files::RecordFiles;
 use crate::detail::Detail;
-use crate::document::{Document, Place, Section, Table};
+use crate::document::{Document, Place, Section, Table, with_code};
 use crate::side_by_side::Figures;
 use crate::view::{Finding, JudgedRun, Traffic};
 
@@ -220,7 +220,7 @@ fn witnesses(
     }
     let content = html! {
         @for (n, (title, witness, context)) in witnesses.iter().enumerate().take(WITNESSES_MAX) {
-            h3 { @if n > 0 { "Another proof: " } (title) ", key " code { (witness.key) } }
+            h3 { @if n > 0 { "Another proof: " } (with_code(title)) ", key " code { (witness.key) } }
             (witness::witness(witness, *context, n, &timeline.faults, files))
         }
         (files.omitted(witnesses.len().saturating_sub(WITNESSES_MAX), "more proof", " in verdict.json"))

@@ -3,7 +3,7 @@
 use maud::{Html, html};
 use record::format;
 
-use super::document::with_code;
+use crate::document::with_code;
 use crate::view::repeats;
 
 /// Each note with its count. Repeats that differ from it are folded below it.

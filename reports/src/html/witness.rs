@@ -11,7 +11,7 @@ use super::record_files::RecordFiles;
 use super::rows::text_width;
 use super::{document, proof};
 use crate::detail::{NEIGHBOURS_MAX, Operation, WitnessContext};
-use crate::document::{Cell, Column, Table};
+use crate::document::{Cell, Column, Table, with_code};
 use crate::row;
 use crate::view::{operation_text, operation_text_in};
 
@@ -38,7 +38,7 @@ pub(super) fn witness(
     let proof = context.and_then(|context| proof::of(witness, context));
     html! {
         div.witness data-proof=[proof] {
-            p.sentence { (witness.sentence) }
+            p.sentence { (with_code(&witness.sentence)) }
             @if own.is_empty() {
                 p.muted { "The check reported no operations." }
             } @else {
