@@ -132,6 +132,14 @@ fn only_a_failure_says_how_to_pack_it_and_says_so_once() {
 }
 
 #[test]
+fn only_its_tries_say_who_led_in_a_drill() {
+    let mut run = passed_run();
+    assert!(page(&run).contains(">new leader</th>"));
+    run.manifest.as_mut().unwrap().configuration = json!({ "cluster": { "url": "redis://db1,db2" } });
+    assert!(page(&run).contains(">leader</th>") && !page(&run).contains(">new leader<"));
+}
+
+#[test]
 fn a_store_without_roles_and_terms_is_drawn_with_neither() {
     let mut run = passed_run();
     for sample in &mut run.timeline.as_mut().unwrap().samples {

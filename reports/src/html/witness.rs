@@ -170,7 +170,7 @@ fn table(operations: &[&Operation]) -> Html {
         row![
             invoke.process.to_string(),
             operation_text(invoke, end),
-            &*invoke.key,
+            &invoke.key,
             exact_time(invoke.time),
             end.map_or_else(|| "never".to_owned(), |end| exact_time(end.time)),
             Cell::measured(end.and_then(|end| end.node.as_deref()), str::to_owned),

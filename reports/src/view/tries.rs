@@ -2,17 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use record::{Nanos, NodeSample, Role, format};
+use record::{Nanos, NodeSample, Role, Run, format};
 
 use super::JudgedRun;
 use super::cost::{self, LOST_WRITES, MEASURES, WITHOUT_WRITE};
 use crate::document::{Cell, Column, Depth, Section, Table};
 use crate::row;
 
+pub(crate) fn is_drill(run: &Run) -> bool {
+    run.manifest.as_ref().is_some_and(|manifest| manifest.configuration["cluster"]["url"].is_string())
+}
+
 /// A row for each try, and a note for each that proves nothing; `None` unless the run is a drill.
 pub(crate) fn section(judged: &JudgedRun<'_>) -> Option<Section> {
-    judged.run.manifest.as_ref()?.configuration["cluster"]["url"].as_str()?;
-    let timeline = judged.run.timeline.as_ref()?;
+    let timeline = judged.run.timeline.as_ref().filter(|_| is_drill(judged.run))?;
     let starts = || timeline.faults.iter().map(|fault| fault.injecting);
     let leaders = Leaders::of(&timeline.samples, starts().min()?);
     let rows = timeline.faults.iter().enumerate().map(|(index, fault)| {
@@ -166,7 +169,7 @@ mod tests {
     use std::ops::Range;
 
     use record::cost::FaultCost;
-    use record::{FaultWindow, Recovery, Run, Timeline, evidence_of};
+    use record::{FaultWindow, Recovery, Timeline, evidence_of};
     use serde_json::json;
 
     use super::*;

@@ -5,7 +5,7 @@ use record::{EpisodeRun, FaultWindow, LoadChange, Nanos, Outcome, Recovery, Run,
 use super::badge;
 use crate::document::{Cell, Column, Depth, Fact, Row, Section, Table};
 use crate::row;
-use crate::view::{self, JudgedRun, cost, repeats};
+use crate::view::{self, JudgedRun, cost, repeats, tries};
 
 /// What can go wrong, in the words of an operator, with the kinds of faults that try it.
 pub const FAULT_FAMILIES: [(&str, &[&str]); 9] = [
@@ -106,7 +106,16 @@ pub(super) fn numbers(judged: &JudgedRun<'_>) -> Vec<Fact> {
 
 pub(super) fn sections(judged: &JudgedRun<'_>) -> [Section; 5] {
     let faults = faults(judged.run);
-    [costs(judged), recoveries(faults), evidence(faults), distributions(judged), episodes(judged)]
+    // The table of tries says who led. A time to a new leader would miss one beside the old, and count one that gave way again.
+    let [_, but_new_leader @ ..] = &RECOVERY_TIMES;
+    let times: &[RecoveryTime] = if tries::is_drill(judged.run) { but_new_leader } else { &RECOVERY_TIMES };
+    [
+        costs(judged),
+        recoveries(faults, times),
+        evidence(faults),
+        distributions(judged, times),
+        episodes(judged),
+    ]
 }
 
 fn costs(judged: &JudgedRun<'_>) -> Section {
@@ -125,9 +134,9 @@ fn costs(judged: &JudgedRun<'_>) -> Section {
     section.at(Depth::Page).remarks([cost::LEGEND])
 }
 
-fn recoveries(faults: &[FaultWindow]) -> Section {
+fn recoveries(faults: &[FaultWindow], times: &[RecoveryTime]) -> Section {
     let columns = [Column::number("#"), Column::text("fault"), Column::number("from"), Column::number("to")];
-    let times = RECOVERY_TIMES.map(|(name, depth, _)| Column::number(name).at(depth));
+    let of_times = times.iter().map(|&(name, depth, _)| Column::number(name).at(depth));
     let last = [Column::number("shortfall").at(Depth::Page), Column::text("effect")];
     let rows = (1..).zip(faults).map(|(number, fault): (u64, _)| {
         let needs_progress = fault.recovery.progress_required != Some(false);
@@ -136,11 +145,11 @@ fn recoveries(faults: &[FaultWindow]) -> Section {
         let healed = fault.healed.map_or_else(|| "never confirmed".to_owned(), format::timestamp);
         let mut row = row![number.to_string(), label, format::timestamp(fault.injecting), healed];
         row.cells
-            .extend(RECOVERY_TIMES.map(|(.., time)| Cell::measured(time(&fault.recovery), format::duration)));
+            .extend(times.iter().map(|(.., time)| Cell::measured(time(&fault.recovery), format::duration)));
         row.cells.extend([Cell::measured(fault.recovery.lost_operations, format::grouped), effect(fault)]);
         row
     });
-    let table = Table::new(columns.into_iter().chain(times).chain(last), rows).styled("faults");
+    let table = Table::new(columns.into_iter().chain(of_times).chain(last), rows).styled("faults");
     let section = Section::new("faults", "Faults and recovery").at(Depth::Full).table(table);
     section.at(Depth::Page).remarks(RECOVERY_LEGEND)
 }
@@ -174,12 +183,12 @@ fn evidence(faults: &[FaultWindow]) -> Section {
 }
 
 /// The recovery times of the kinds of faults that were repeated.
-fn distributions(judged: &JudgedRun<'_>) -> Section {
+fn distributions(judged: &JudgedRun<'_>, times: &[RecoveryTime]) -> Section {
     let has_own_recovery = |number: usize| judged.costs.get(number).is_none_or(|cost| !cost.is_within_outage);
     let own = faults(judged.run).iter().enumerate().filter(|(number, _)| has_own_recovery(*number));
     let mut rows = Vec::new();
     for same in repeats::grouped(own.map(|(_, fault)| fault), |fault| fault.kind.clone()) {
-        for (name, _, time) in RECOVERY_TIMES {
+        for &(name, _, time) in times {
             let mut values = Vec::from_iter(same.iter().filter_map(|fault| time(&fault.recovery)));
             values.sort_unstable();
             let count = values.len();
