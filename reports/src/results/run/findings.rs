@@ -54,7 +54,9 @@ pub(crate) fn evidence_in(path: &Path, place: Place<'_>, told: &str) -> Vec<Fact
             JudgedRun::new(&run, folder.read_anomalies().unwrap_or_default()).in_folder(place.name(path));
         let (leading, others) = judged.leading_finding();
         let mut facts = Vec::from_iter(leading.iter().filter_map(|one| replay(&judged, one)));
-        facts.extend(leading.iter().flat_map(|one| self::facts(&judged, one, false, |text| told.contains(text))));
+        facts.extend(
+            leading.iter().flat_map(|one| self::facts(&judged, one, false, |text| told.contains(text))),
+        );
         for other in &others {
             facts.push(Fact::new("also", &other.sentence));
             facts.extend(other.cause.as_ref().map(|cause| Fact::new("cause", cause)));
