@@ -37,7 +37,7 @@ pub(super) struct GateArgs {
     #[arg(value_name = "NEW")]
     new: Option<PathBuf>,
 
-    /// Options of `loadgen run`, instead of the load of each trial: 200 reads and writes a second, for 1.5 s.
+    /// Options of `loadgen run`, instead of the load of each trial: 200 reads and writes a second, for 2 s. It needs a --rate.
     #[arg(last = true, value_name = "LOAD")]
     load: Vec<String>,
 

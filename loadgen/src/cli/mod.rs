@@ -29,6 +29,7 @@ mod session;
 mod summary;
 mod sweep_command;
 mod tally;
+mod turns;
 mod units;
 mod write_errors;
 

@@ -27,7 +27,9 @@ use super::probing::block_on;
 use super::recording::{configuration, create_folder, manifest, nodes, outputs, write_documents};
 use super::tally::Tally;
 use super::write_errors::WriteErrors;
-use super::{CommandError, ENVIRONMENT, INTERRUPTED, INVALID, USAGE, cleanup_command, session, summary};
+use super::{
+    CommandError, ENVIRONMENT, INTERRUPTED, INVALID, USAGE, cleanup_command, session, summary, turns,
+};
 use crate::bottleneck::bottleneck_of;
 use crate::export::ndjson;
 use crate::preflight::Work;
@@ -59,6 +61,11 @@ pub(super) fn config(args: &RunArgs, now_ms: u64) -> Result<LoadConfig, CommandE
     if args.load.until_stopped && args.output.threshold.iter().any(|threshold| threshold.over.is_some()) {
         return Err(CommandError::usage(
             "a threshold with `over` needs a --duration: without an end, the intervals of a run are merged beyond any window",
+        ));
+    }
+    if args.turn.is_some() && (!config.arrivals.is_open() || args.load.until_stopped) {
+        return Err(CommandError::usage(
+            "builds that take turns need the same operations: give the load a --rate and a --duration",
         ));
     }
     if args.cleanup {
@@ -244,6 +251,7 @@ async fn record(
     monitor: Monitor,
     stop: oneshot::Receiver<()>,
 ) -> Result<Recorded, CommandError> {
+    let config = if args.turn.is_some() { turns::in_turns(config, folder.path())? } else { config };
     let disk = session.data_dir().unwrap_or(folder.path());
     let (nodes_then, target) = (nodes(&session.client), session.description());
     let name = &args.output.name;
@@ -319,6 +327,9 @@ async fn load(
         json: output.json || output.stream,
     };
     let measure = Measure::main(config.arrivals.is_open());
+    if let Some(turn) = args.turn {
+        turn.wait().await;
+    }
     let clock = RunClock::start();
     let sampler = sampler(args, session, clock).await;
     let mut display = Display::new(options, output.name.clone(), None);

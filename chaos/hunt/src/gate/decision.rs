@@ -73,7 +73,7 @@ impl From<Figure> for String {
 /// The figures of a trial in nanoseconds; `None` for one that it has too few samples of.
 pub(super) type Figures = BTreeMap<Figure, Option<f64>>;
 
-/// A trial of the base and one of the new build, back to back. One that has failed has the reason instead of figures.
+/// A trial of the base and one of the new build, in turns. One that has failed has the reason instead of figures.
 pub(super) type Pair = [Result<Figures, String>; 2];
 
 /// The most severe last.

@@ -149,7 +149,7 @@ impl Results {
         let numbers = ["base", "new", "ratio", "at least", "at most", "limit"].map(Column::number);
         let columns = [Column::text("figure")].into_iter().chain(numbers).chain([Column::text("answer")]);
         let method = format!(
-            "The builds took turns in {} of trials, each on a new cluster, with `{}`. The ratio is that of the new build to the base. A \
+            "In {} of trials, a new cluster of each build got its operations in turns of 0.1 s, with `{}`. The ratio is that of the new build to the base. A \
              figure passes if its ratio is small, and its limit is ruled out with 95 % confidence.",
             count(self.speed.pairs, "pair"),
             format::command(&self.load),

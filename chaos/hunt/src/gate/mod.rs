@@ -1,7 +1,7 @@
 //! A gate between two builds: whether the new one keeps its promises, and is as fast as the base.
 //!
-//! First the new build has to pass a suite. Then the builds take turns in short trials of a fixed load, each on a new cluster, until the
-//! `decision` is clear or the time is over. Each step is a `Measurement`.
+//! First the new build has to pass a suite. Then come pairs of short trials, in which a new cluster of each build gets the same load in
+//! turns, until the `decision` is clear or the time is over. Each step is a `Measurement`.
 
 mod builds;
 mod decision;
@@ -12,6 +12,8 @@ mod tests;
 
 use std::error::Error;
 use std::ffi::OsString;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
@@ -20,8 +22,8 @@ use std::{fs, io};
 use hosts::process::Exit;
 use record::format::count;
 use record::{
-    DEFAULT_RUNS_ROOT, Label, Load, Nanos, Outcome, OutputFile, ProcessRole, ProcessUse, Resources,
-    RunFolder, default_run_path, drawn_seed, unix_time_ms,
+    DEFAULT_RUNS_ROOT, Label, Load, Outcome, OutputFile, ProcessRole, Resources, RunFolder, default_run_path,
+    drawn_seed, unix_time_ms,
 };
 use serde::{Serialize, Serializer};
 
@@ -41,11 +43,9 @@ const NEW: usize = 1;
 const SCENARIO: &str = "kill-and-power-loss";
 /// The default load of a trial. Its rate is low, so that no queue multiplies the noise of the machine.
 const LOAD: [&str; 5] =
-    ["--rate=200", "--mix=put=1,get=1", "--key-space=50", "--warmup=300ms", "--duration=1500ms"];
+    ["--rate=200", "--mix=put=1,get=1", "--key-space=50", "--warmup=400ms", "--duration=1600ms"];
 /// With a larger share of operations that did not succeed, the figures of a trial would mislead.
 const FAILED_SHARE_MAX: f64 = 0.01;
-/// The CPU time of a process is the sum of two counters of 10 ms.
-const CPU_RESOLUTION: Nanos = 20_000_000;
 /// The exit code of a command that refuses its arguments.
 const USAGE: i32 = 2;
 
@@ -207,7 +207,7 @@ impl Session<'_> {
         let (out, search_path) = (directory.join("scenarios"), build.search_path.as_deref());
         let step =
             Measurement { is_load: false, words: &words, search_path, seed: self.results.seed, out: &out };
-        let exit = self.take(&step)?;
+        let exit = self.interruptible.runtime.block_on(self.take(&step, Stdio::null()))?;
         let runs = ScenarioRun::read_all(&out, &names)?;
         let worst = runs.iter().map(|run| run.outcome).max();
         // A finding counts whatever has happened afterwards. Anything else needs a suite that has come to its end.
@@ -227,13 +227,7 @@ impl Session<'_> {
         let (began, mut pairs) = (Instant::now(), Vec::<Pair>::new());
         loop {
             let number = pairs.len() + 1;
-            // Each build is first in every other pair, so that a drift of the machine favours none.
-            pairs.push(if number % 2 == 1 {
-                [self.trial(BASE, number)?, self.trial(NEW, number)?]
-            } else {
-                let new = self.trial(NEW, number)?;
-                [self.trial(BASE, number)?, new]
-            });
+            pairs.push(self.pair(number)?);
             self.results.speed = Speed::of(&pairs);
             let open = self.results.speed.figures.iter().filter(|one| one.answer == Answer::Undecided);
             (self.on_note)(&format!("pair {number} of trials: {} undecided", count(open.count(), "figure")));
@@ -244,25 +238,48 @@ impl Session<'_> {
         }
     }
 
-    /// Both trials of a pair have the same seed, and so the same operations at the same times.
-    fn trial(&mut self, side: usize, number: usize) -> Result<Result<Figures, String>, Stop> {
+    /// Both trials have the same seed, and so the same operations. Each build has the first turn in every other pair.
+    fn pair(&mut self, number: usize) -> Result<Pair, Stop> {
         self.unless_interrupted()?;
         let gate = self.gate;
-        let build = &gate.builds[side];
-        let mut words = ["run", "--quiet", "--no-report", "--no-history"].map(str::to_owned).to_vec();
-        words.extend(build.target.load_words(&build.settings));
-        words.extend(gate.options.nodes.map(|nodes| format!("--nodes={nodes}")));
-        words.extend(gate.load());
-        let out = self.results.directory.join(SIDES[side]).join(format!("trial-{number:02}"));
-        let (search_path, seed) =
-            (build.search_path.as_deref(), self.results.seed.wrapping_add(number as u64));
-        let step = Measurement { is_load: true, words: &words, search_path, seed, out: &out };
-        let exit = self.take(&step)?;
+        let words = [BASE, NEW].map(|side| {
+            let (build, turn) = (&gate.builds[side], ["--turn=second", "--turn=first"][(number + side) % 2]);
+            let mut words =
+                ["run", "--quiet", "--no-report", "--no-history", turn].map(str::to_owned).to_vec();
+            words.extend(build.target.load_words(&build.settings));
+            words.extend(gate.options.nodes.map(|nodes| format!("--nodes={nodes}")));
+            words.extend(gate.load());
+            words
+        });
+        let outs = SIDES.map(|side| self.results.directory.join(side).join(format!("trial-{number:02}")));
+        let [base, new] = [BASE, NEW].map(|side| Measurement {
+            is_load: true,
+            words: &words[side],
+            search_path: gate.builds[side].search_path.as_deref(),
+            seed: self.results.seed.wrapping_add(number as u64),
+            out: &outs[side],
+        });
+        let (one, other) = UnixStream::pair()?;
+        let [one, other] = [one, other].map(|end| Stdio::from(OwnedFd::from(end)));
+        let both = async { tokio::join!(self.take(&base, one), self.take(&new, other)) };
+        let (of_base, of_new) = self.interruptible.runtime.block_on(both);
+        let (of_base, of_new) = (of_base?, of_new?);
         self.unless_interrupted()?;
+        Ok([self.trial(BASE, &base, of_base)?, self.trial(NEW, &new, of_new)?])
+    }
+
+    /// What a trial that has ended has measured.
+    fn trial(
+        &mut self,
+        side: usize,
+        step: &Measurement<'_>,
+        exit: Exit,
+    ) -> Result<Result<Figures, String>, Stop> {
+        let (build, out) = (&self.gate.builds[side], step.out);
         let name = out.display();
         let failed =
             || Stop::Ended(Outcome::Error, format!("the trial {name} has failed: {}", step.error(exit)));
-        let folder = RunFolder::open(&out).map_err(|_| failed())?;
+        let folder = RunFolder::open(out).map_err(|_| failed())?;
         let load = folder.read_load()?.ok_or_else(failed)?;
         if let Some(label) = folder.read_manifest()?.as_ref().and_then(Label::of) {
             self.results.builds[side] = format!("{} ({label})", build.name());
@@ -284,9 +301,8 @@ impl Session<'_> {
         })
     }
 
-    fn take(&self, step: &Measurement<'_>) -> Result<Exit, Stop> {
-        let Interruptible { runtime, interrupt } = self.interruptible;
-        let exit = runtime.block_on(step.take(Stdio::null(), &mut interrupt.clone()));
+    async fn take(&self, step: &Measurement<'_>, input: Stdio) -> Result<Exit, Stop> {
+        let exit = step.take(input, &mut self.interruptible.interrupt.clone()).await;
         let exit = exit.map_err(|error| io::Error::other(format!("{}: {error}", step.out.display())))?;
         if exit.code() == Some(USAGE) {
             let printed = record::text_file::read(&step.log()).unwrap_or_default();
@@ -317,13 +333,8 @@ fn figures(load: &Load, resources: Option<&Resources>) -> Figures {
     figures
 }
 
-/// The times of threads are exact, but lack those of short-lived ones. So they count only if they agree with that of their process.
 fn cpu_per_operation(resources: &Resources) -> Option<f64> {
-    let cpu = |node: &ProcessUse| {
-        let (rounded, exact) = (node.cpu?, node.threads.iter().map(|thread| thread.cpu).sum::<Nanos>());
-        Some(if exact > 0 && exact.abs_diff(rounded) <= CPU_RESOLUTION { exact } else { rounded })
-    };
     let nodes = resources.processes.iter().filter(|process| process.role == ProcessRole::Server);
-    let all = nodes.map(cpu).sum::<Option<Nanos>>()?;
+    let all = nodes.map(|node| node.cpu).sum::<Option<Nanos>>()?;
     (resources.ok_operations > 0).then(|| all as f64 / resources.ok_operations as f64)
 }

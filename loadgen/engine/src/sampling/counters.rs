@@ -36,9 +36,12 @@ impl Counters {
     /// Replaces values that are missing, as for a zombie, or lower than in the last sample. A sum of several processes can fall: they are
     /// not read at the same moment, and the usage of a child is lost if its parent does not wait for it.
     pub(super) fn at_least(self, last: Counters) -> Counters {
+        // Only the sum of the two times is exact: a tick of system time takes back some user time.
+        let grown = (self.user + self.system).saturating_sub(last.user + last.system);
+        let in_system = self.system.saturating_sub(last.system).min(grown);
         Counters {
-            user: self.user.max(last.user),
-            system: self.system.max(last.system),
+            user: last.user + grown - in_system,
+            system: last.system + in_system,
             major_faults: self.major_faults.max(last.major_faults),
             read_bytes: self.read_bytes.max(last.read_bytes),
             write_bytes: self.write_bytes.max(last.write_bytes),
@@ -69,5 +72,18 @@ impl Counters {
             write_bytes: combine(self.write_bytes, more.write_bytes),
             periods: self.periods.and(more.periods),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_time_falls_and_their_sum_is_that_of_the_sample() {
+        let times = |user, system| Counters { user, system, ..Counters::default() };
+        assert_eq!(times(25, 20).at_least(times(19, 10)), times(25, 20));
+        assert_eq!(times(11, 20).at_least(times(19, 10)), times(19, 12));
+        assert_eq!(times(5, 0).at_least(times(19, 10)), times(19, 10));
     }
 }

@@ -7,6 +7,10 @@ mod tree;
 use std::fmt::{Arguments, Write as _};
 use std::fs::{self, File};
 use std::io::{self, Read};
+use std::time::Duration;
+
+use nix::time::{ClockId, clock_getcpuclockid};
+use nix::unistd::Pid;
 
 pub use cpu::{machine_time, process_cpu, steal_share, tree_cpu};
 pub use tree::{process_tree, sampled_tree};
@@ -107,6 +111,13 @@ impl ProcessStat {
             threads: u32::try_from(threads).ok()?,
             started,
         })
+    }
+
+    /// Adds to the user time what the two counters have rounded away, if the process still has its clock.
+    fn with_exact_cpu(self, pid: i32) -> ProcessStat {
+        let exact = clock_getcpuclockid(Pid::from_raw(pid)).and_then(ClockId::now);
+        let exact = exact.map_or(0, |time| Duration::from(time).as_nanos() as u64);
+        ProcessStat { cpu_user: self.cpu_user.max(exact.saturating_sub(self.cpu_system)), ..self }
     }
 
     /// Adds the usage of the children that the process has reaped.

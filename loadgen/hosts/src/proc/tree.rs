@@ -17,10 +17,11 @@ pub fn process_tree(root: i32) -> Vec<i32> {
 }
 
 /// The usage of the process `root` and of its descendants, itself first. Each includes the children that it has reaped.
+/// The sum of its own user and system time is exact.
 pub fn sampled_tree(reader: &mut Reader, root: u32, stat: ProcessStat) -> Vec<(u32, ProcessStat)> {
     let root = root.cast_signed();
     let tree = std::iter::once((root, stat)).chain(descendants(reader, root, SAMPLED_MAX - 1));
-    tree.map(|(pid, stat)| (pid.cast_unsigned(), stat.with_ended_children())).collect()
+    tree.map(|(pid, stat)| (pid.cast_unsigned(), stat.with_exact_cpu(pid).with_ended_children())).collect()
 }
 
 /// At most `limit` descendants of `root`, parents before their children. This process is left out, with its own descendants: a program
@@ -76,6 +77,17 @@ mod tests {
     use std::process::{Command, Stdio};
 
     use super::*;
+
+    #[test]
+    fn the_cpu_time_of_a_sample_is_finer_than_a_tick() {
+        let pid = std::process::id();
+        let is_rounded = |_| {
+            let stat = ProcessStat::of(pid.cast_signed()).unwrap();
+            let (_, own) = sampled_tree(&mut Reader::default(), pid, stat)[0];
+            (own.cpu_user + own.cpu_system).is_multiple_of(super::super::TICK_NS)
+        };
+        assert!(!(0..10).all(is_rounded));
+    }
 
     #[test]
     fn children_of_children_belong_to_a_process() {

@@ -161,6 +161,9 @@ pub(super) struct RunArgs {
     /// A key is deleted only if it holds a value of this run. `loadgen cleanup` does the same later.
     #[arg(long, conflicts_with = "no_preload", help_heading = "Workload")]
     pub(super) cleanup: bool,
+    /// Take turns with another load, for `chaos gate`.
+    #[arg(long, hide = true)]
+    pub(super) turn: Option<super::turns::Turn>,
     #[command(flatten)]
     pub(super) output: OutputArgs,
 }
