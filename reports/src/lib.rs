@@ -41,7 +41,7 @@ pub use record::{self, statistic};
 pub use results::hunt::hunt_document;
 pub use results::run::FAULT_FAMILIES;
 pub use results::suite::SuiteResults;
-pub use side_by_side::{BENCH_FILE, Bench, BenchColumn, RESULTS_PAGE, SideBySide};
+pub use side_by_side::{BENCH_FILE, Bench, BenchColumn, GATE_FILE, RESULTS_PAGE, SideBySide};
 pub use view::cost::with_costs;
 pub use view::logs::write_timed_logs;
 pub use view::{ExplainCommand, JudgedRun, with_evidence, with_periods};

@@ -125,9 +125,8 @@ fn only_a_failure_says_how_to_pack_it_and_says_so_once() {
     let failed = run_with(Outcome::Violation, Check::new("scans", CheckStatus::Violation, "wrong".into()));
     for (run, times) in [(failed, 1), (passed_run(), 0)] {
         let judged = JudgedRun::new(&run, Vec::new()).in_folder("runs/one");
-        for text in [judged.page(&Detail::default()), judged.document().markdown()] {
-            assert_eq!(text.matches("chaos pack runs/one").count(), times);
-        }
+        assert_eq!(judged.page(&Detail::default()).matches("<code>chaos pack .</code>").count(), times);
+        assert_eq!(judged.document().markdown().matches("chaos pack runs/one").count(), times);
     }
 }
 

@@ -1,7 +1,7 @@
 //! `chaos gate`.
 
 use std::error::Error;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use hunt::gate::{Gate, Options, Results};
 use hunt::measurement::Target;
 use record::OutputFile;
 use reports::document::{Depth, Fact, Place};
-use reports::{ColorMode, RESULTS_PAGE, ResultArgs};
+use reports::{ColorMode, GATE_FILE, RESULTS_PAGE, ResultArgs};
 
 use super::bench::{Targets, length};
 use super::{EXIT_FAILED, exit_code, print_stderr, usage_error};
@@ -121,13 +121,17 @@ pub(super) fn main(arguments: GateArgs) -> ExitCode {
 fn report(found: &Results, files: &ResultArgs, is_json: bool) -> ExitCode {
     let (ending, page) = (found.ending(), found.directory.join(RESULTS_PAGE));
     let html = found.document(Place::File(&page)).page_at(&page);
-    let written: Result<(), Box<dyn Error>> = OutputFile::write(&page, html.as_bytes())
-        .map_err(|error| format!("cannot write {}: {error}", page.display()).into());
+    let json = format!("{}\n", serde_json::json!({ "ending": ending, "gate": found }));
+    let write = |path: &Path, text: &str| -> Result<(), Box<dyn Error>> {
+        Ok(OutputFile::write(path, text.as_bytes())
+            .map_err(|error| format!("cannot write {}: {error}", path.display()))?)
+    };
+    let written = write(&page, &html).and(write(&found.directory.join(GATE_FILE), &json));
     let mut document = found.document(Place::Nowhere);
     let finished = files.finish(&document);
     document.next.extend(written.is_ok().then(|| Fact::code("page", page.display())));
     if is_json {
-        edges::streams::print(format!("{}\n", serde_json::json!({ "ending": ending, "gate": found })));
+        edges::streams::print(json);
     } else {
         edges::streams::print_coloured(document.text(Depth::Brief, ColorMode::Auto));
     }

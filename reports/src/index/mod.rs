@@ -40,9 +40,10 @@ const DEPTH_MAX: usize = 4;
 /// Depth of the runs in a hunt, whose page links to them: `shrunk`, the find, `example`.
 const HUNT_DEPTH: usize = 3;
 /// What consists of runs: its name, the record that tells it, and its page.
-pub(crate) const WHOLES: [(&str, &str, &str); 6] = [
+pub(crate) const WHOLES: [(&str, &str, &str); 7] = [
     ("Benchmark", BENCH_FILE, RESULTS_PAGE),
     ("Gallery", GALLERY_FILE, GALLERY_PAGE),
+    ("Gate", crate::GATE_FILE, RESULTS_PAGE),
     ("Hunt", HUNT_FILE, HUNT_PAGE),
     ("Search", "search.json", RESULTS_PAGE),
     ("Suite", SUITE_FILE, RESULTS_PAGE),

@@ -24,6 +24,8 @@ use crate::compare::{Difference, differences};
 
 /// The page of a directory of runs.
 pub const RESULTS_PAGE: &str = "results.html";
+/// What `chaos gate` has found.
+pub const GATE_FILE: &str = "gate.json";
 
 const TITLE_NAMES_MAX: usize = 4;
 

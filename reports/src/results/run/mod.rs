@@ -5,6 +5,7 @@ mod findings;
 mod load;
 mod setup;
 
+use maud::html;
 use record::{
     CheckName, CheckStatus, Ending, EndingKind, ErrorCounts, Label, LoopKind, Outcome, RunKind,
     ThresholdVerdict, format,
@@ -78,8 +79,10 @@ impl JudgedRun<'_> {
     fn pack(&self) -> Option<Fact> {
         let outcome = self.run.verdict.as_ref()?.outcome;
         let words = ["chaos".to_owned(), "pack".to_owned(), self.folder.display().to_string()];
+        // A page moves with its folder.
+        let on_page = html! { code { "chaos pack ." } " in the folder of this run" };
         (self.has_folder && matches!(outcome, Outcome::Violation | Outcome::Liveness))
-            .then(|| Fact::code("report", format::command(&words)))
+            .then(|| Fact::new("report", Cell::code(format::command(&words)).drawn(on_page)))
     }
 
     /// For readers who do not know the tool, in the words of `chaos explain`.
