@@ -335,6 +335,6 @@ fn figures(load: &Load, resources: Option<&Resources>) -> Figures {
 
 fn cpu_per_operation(resources: &Resources) -> Option<f64> {
     let nodes = resources.processes.iter().filter(|process| process.role == ProcessRole::Server);
-    let all = nodes.map(|node| node.cpu).sum::<Option<Nanos>>()?;
+    let all = nodes.map(|node| node.cpu).sum::<Option<u64>>()?;
     (resources.ok_operations > 0).then(|| all as f64 / resources.ok_operations as f64)
 }
