@@ -221,6 +221,10 @@ impl<'a> Finding<'a> {
         // Its time and its nodes are those of its witness.
         let found =
             first.filter(|check| check.witness == anomaly.witness).and_then(|check| check.found.as_deref());
+        let of_losses = checks.iter().find(|check| check.name == CheckName::LostWrites);
+        let blamed = of_losses
+            .filter(|_| anomaly.kind == AnomalyKind::LostWrites)
+            .and_then(|check| check.found.as_ref()?.cause.clone());
         let is_excused = anomaly.allowed || anomaly.demand.is_some();
         Finding {
             status: if anomaly.allowed { CheckStatus::NotPromised } else { CheckStatus::Violation },
@@ -233,13 +237,17 @@ impl<'a> Finding<'a> {
                 .then_some((anomaly.count, anomaly.of)),
             witness: anomaly.witness.as_ref(),
             proofs: &anomaly.proofs,
-            cause: anomaly.cause.as_ref().map(|cause| {
-                if is_excused {
-                    cause.clone()
-                } else {
-                    format!("only {} of them are explained by {cause}", grouped(anomaly.excused))
-                }
-            }),
+            cause: anomaly
+                .cause
+                .as_ref()
+                .map(|cause| {
+                    if is_excused {
+                        cause.clone()
+                    } else {
+                        format!("only {} of them are explained by {cause}", grouped(anomaly.excused))
+                    }
+                })
+                .or(blamed),
             guarantee: (anomaly.guarantee.as_ref())
                 .map(|guarantee| (if is_excused { "manual" } else { "guarantee" }, guarantee)),
             demand: (anomaly.demand.as_ref())

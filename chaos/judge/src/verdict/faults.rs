@@ -14,7 +14,8 @@ use analysis::writes::{AckedWrite, Writes};
 use record::cost::FaultCost;
 use record::effects::FaultEffect;
 use record::{
-    CheckName, Event, EventKind, FaultWindow, Function, LoopKind, Measure, Nanos, NodeSample, Value,
+    Anomaly, AnomalyKind, CheckName, Event, EventKind, FaultWindow, Function, LoopKind, Measure, Nanos,
+    NodeSample, Value,
 };
 use record::{Phase, evidence_of, neutral_evidence};
 use storefile::guarantees::{Allows, Guarantees};
@@ -158,19 +159,13 @@ pub(super) fn outage(
     (period, cause.map(|number| named(&record.windows[number])), last.map(named))
 }
 
-/// A fault that is planned for the end of another one may begin this long before it.
-const OVERLAP_MIN: Nanos = 100_000_000;
-
-/// What each fault has cost. It follows the verdict, which says whether writes were lost. Empty for a record that lacks its plan.
-pub fn fault_costs(brief: &Brief, record: &mut RunRecord, judgement: &Judgement) -> Vec<FaultCost> {
-    if record.windows.is_empty() || record.incomplete.is_some() {
-        return Vec::new();
-    }
-    let losses = periods::lost_writes(record, judgement).map(|lost| {
+/// The writes that the verdict counts as lost; `None` if it does not say which these are.
+fn losses(brief: &Brief, record: &RunRecord, judgement: &Judgement) -> Option<Vec<Loss>> {
+    periods::lost_writes(record, judgement).map(|lost| {
         if lost.is_empty() {
             return Vec::new();
         }
-        with_timeline(brief, record, |run| {
+        on_timeline(brief, record, &Writes::from_events(&record.events), &Assumptions::all(), false, |run| {
             let loss = |(invoke, end): &(Event, Event)| {
                 let (node, from, until) = (end.node.as_deref(), invoke.time, end.time);
                 Loss {
@@ -187,7 +182,40 @@ pub fn fault_costs(brief: &Brief, record: &mut RunRecord, judgement: &Judgement)
             };
             lost.iter().map(loss).collect()
         })
-    });
+    })
+}
+
+/// Gives the findings of lost writes that have no cause yet the faults that [`fault_costs`] charges them to.
+pub(super) fn blame_losses(brief: &Brief, record: &RunRecord, judgement: &mut Judgement) {
+    let is_unexplained = |one: &&Anomaly| one.kind == AnomalyKind::LostWrites && one.cause.is_none();
+    let Some(sentence) = judgement.anomalies.iter().find(is_unexplained).map(Anomaly::headline) else {
+        return;
+    };
+    let losses = losses(brief, record, judgement);
+    let observed = Observed {
+        faults: &record.windows,
+        effects: &resolved_effects(brief, record),
+        events: &record.events,
+        losses: losses.as_deref(),
+        final_reads_from: record.final_reads_from,
+        ..Observed::default()
+    };
+    let cause = observed.cause_of_losses();
+    let findings = judgement.verdict.checks.iter_mut().filter_map(|check| check.found.as_mut());
+    for found in findings.filter(|found| found.sentence == sentence) {
+        found.cause.clone_from(&cause);
+    }
+}
+
+/// A fault that is planned for the end of another one may begin this long before it.
+const OVERLAP_MIN: Nanos = 100_000_000;
+
+/// What each fault has cost. It follows the verdict, which says whether writes were lost. Empty for a record that lacks its plan.
+pub fn fault_costs(brief: &Brief, record: &mut RunRecord, judgement: &Judgement) -> Vec<FaultCost> {
+    if record.windows.is_empty() || record.incomplete.is_some() {
+        return Vec::new();
+    }
+    let losses = losses(brief, record, judgement);
     let has_groups = !brief.load.groups.is_empty();
     // Groups of clients also ask followers, whose refusals would count as failures.
     let latencies = record.latencies.as_ref().filter(|_| !has_groups);

@@ -130,6 +130,7 @@ pub fn judge(
     };
     judgement.explain_reads(brief.load.asks_for_stale_reads);
     if record.incomplete.is_none() {
+        faults::blame_losses(brief, record, &mut judgement);
         explain(brief, record, &notes, &mut judgement);
     }
     judgement.name_evidence(level);

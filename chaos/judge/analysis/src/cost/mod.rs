@@ -1,5 +1,7 @@
 //! What each fault has cost the clients of the load: time without service, and acknowledged writes.
 
+mod blame;
+
 use std::collections::{HashMap, HashSet};
 
 use record::cost::FaultCost;
@@ -86,9 +88,7 @@ impl Observed<'_> {
         let failed = (!self.has_groups).then(|| FailedWrites::of(self));
         let losses = self.losses.unwrap_or_default();
         let acked = if losses.is_empty() { Vec::new() } else { self.acked_writes() };
-        let survivors =
-            Vec::from_iter(acked.iter().filter(|one| one.is_read_back).map(|one| one.write.acked));
-        let blamed = Vec::from_iter(losses.iter().map(|loss| self.blame(loss, &survivors)));
+        let blamed = Vec::from_iter(self.blames(&acked).iter().map(|blame| blame.fault));
         let undone = undone_writes(&acked, losses, &blamed);
         let cost = |(number, fault): (usize, &FaultWindow)| {
             let reach = self.reach(number, &outages);
@@ -149,30 +149,6 @@ impl Observed<'_> {
             .collect()
     }
 
-    /// The number of the fault that a loss counts for. A history does not show when a write has vanished, so that is the first of these:
-    /// the fault at which the manual allows the loss; the one in force at the acknowledgement; one that came before any later write
-    /// survived, and may have rolled the store back; the last one before the acknowledgement. `survivors` are the times at which the writes
-    /// that were read back were acknowledged.
-    fn blame(&self, loss: &Loss, survivors: &[Nanos]) -> usize {
-        let acked = loss.write.acked;
-        let injected = || self.faults.iter().enumerate().filter(|(_, fault)| fault.injected.is_some());
-        let last_until = |time: Nanos| {
-            let begun = injected().filter(|(_, fault)| fault.injecting <= time);
-            begun.max_by_key(|(_, fault)| fault.injecting)
-        };
-        let in_force = last_until(acked).filter(|(_, fault)| fault.healed.is_none_or(|at| at >= acked));
-        let next_survivor =
-            survivors.get(survivors.partition_point(|at| *at <= acked)).unwrap_or(&Nanos::MAX);
-        let rollbacks = injected().filter(|(_, fault)| (acked..*next_survivor).contains(&fault.injecting));
-        let blamed = (loss.allowed_at.and_then(last_until))
-            .or(in_force)
-            // A pause destroys no state, so it is the least likely of them.
-            .or(rollbacks.min_by_key(|(_, fault)| (fault.kind == "pause", fault.injecting)))
-            .or(last_until(acked))
-            .or(injected().min_by_key(|(_, fault)| fault.injecting));
-        blamed.map_or(0, |(number, _)| number)
-    }
-
     /// All acknowledged writes, in the order of their acknowledgements.
     fn acked_writes(&self) -> Vec<Acked<'_>> {
         let is_final = |event: &&Event| {
@@ -191,6 +167,7 @@ impl Observed<'_> {
                     process: event.process,
                     node: event.node.as_deref(),
                     write: AckedWrite { started: invoke.time, acked: event.time },
+                    content: content(invoke),
                     is_read_back: content(invoke).is_some_and(|written| read_back.contains(&written)),
                 });
             }
@@ -228,6 +205,7 @@ struct Acked<'a> {
     process: u64,
     node: Option<&'a str>,
     write: AckedWrite,
+    content: Option<(&'a str, &'a str)>,
     is_read_back: bool,
 }
 

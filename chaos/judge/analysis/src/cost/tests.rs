@@ -1,6 +1,7 @@
 use std::ops::Range;
 
 use record::Recovery;
+use record::effects::{Closes, OnData, OnProcess};
 
 use super::*;
 
@@ -38,8 +39,8 @@ fn costs(faults: &[Range<u64>], step: usize, fate: impl Fn(u64) -> Fate) -> Vec<
     observe(faults, &[events, reads].concat(), &losses, false)
 }
 
-fn observe(faults: &[Range<u64>], events: &[Event], losses: &[Loss], has_groups: bool) -> Vec<FaultCost> {
-    let window = |fault: &Range<u64>| FaultWindow {
+fn window(fault: &Range<u64>) -> FaultWindow {
+    FaultWindow {
         kind: "kill".into(),
         label: "kill n1".into(),
         targets: Vec::new(),
@@ -50,7 +51,10 @@ fn observe(faults: &[Range<u64>], events: &[Event], losses: &[Loss], has_groups:
         lacks_heal: false,
         evidence: Vec::new(),
         recovery: Recovery::default(),
-    };
+    }
+}
+
+fn observe(faults: &[Range<u64>], events: &[Event], losses: &[Loss], has_groups: bool) -> Vec<FaultCost> {
     let observed = Observed {
         faults: &Vec::from_iter(faults.iter().map(window)),
         effects: &[],
@@ -232,4 +236,70 @@ fn a_delay_is_no_outage_and_a_stall_is() {
 #[test]
 fn a_slow_load_is_no_outage() {
     assert_eq!(two_numbers(&costs(&FAULTS, 700, |_| Fate::ReadBack)), [(Some(0), Some(0)); 2]);
+}
+
+/// The losses of each fault and their cause, if the writes that are acknowledged at `lost` are first missed at `missed`.
+fn blamed(faults: &[(&str, Range<u64>)], lost: &[u64], missed: u64) -> (Vec<u64>, Option<String>) {
+    let effect = |(label, _): &(&str, Range<u64>)| match *label {
+        "slow" => FaultEffect { closes: Closes::Never, ..FaultEffect::default() },
+        "kill" => FaultEffect::on_node(OnProcess::Killed, OnData::Kept),
+        _ => FaultEffect::on_node(OnProcess::Killed, OnData::UnsyncedDropped),
+    };
+    let windows = faults.iter().map(|(label, time)| FaultWindow {
+        label: (*label).to_owned(),
+        healed: Some((time.end + 500) * MS),
+        ..window(time)
+    });
+    let (mut events, mut losses) = (Vec::new(), Vec::new());
+    for &at in lost {
+        let event = |kind, f, value, time| Event::bare(at, kind, f, format!("k{at}"), value, time);
+        let write = AckedWrite { started: (at - 1) * MS, acked: at * MS };
+        events.extend([
+            event(EventKind::Invoke, Function::Write, Value::One("v".into()), write.started),
+            event(EventKind::Ok, Function::Write, Value::One("v".into()), write.acked),
+            event(EventKind::Ok, Function::Read, Value::Absent, missed * MS),
+        ]);
+        losses.push(Loss { process: at, write, allowed_at: None });
+    }
+    let observed = Observed {
+        faults: &Vec::from_iter(windows),
+        effects: &Vec::from_iter(faults.iter().map(effect)),
+        events: &events,
+        losses: Some(&losses[..]),
+        final_reads_from: Some(END * MS),
+        end: END * MS,
+        ..Observed::default()
+    };
+    (observed.costs().iter().filter_map(|cost| cost.lost_writes).collect(), observed.cause_of_losses())
+}
+
+#[test]
+fn each_loss_counts_for_its_power_cut_and_not_for_a_slow_disk_or_a_kill_before_it() {
+    let faults = [
+        ("slow", 1000..3000),
+        ("power-loss", 1100..2000),
+        ("slow", 7000..9000),
+        ("kill", 7100..8000),
+        ("power-loss", 8100..9000),
+    ];
+    let cause = "power-loss at 1.10 s (2 writes); power-loss at 8.10 s (1 write)";
+    assert_eq!(blamed(&faults, &[900, 1050, 7050], END), (vec![0, 2, 0, 0, 1], Some(cause.to_owned())));
+}
+
+#[test]
+fn a_power_cut_has_not_lost_what_was_missed_before_it() {
+    let faults = [("kill", 1000..2000), ("power-loss", 5000..6000)];
+    assert_eq!(blamed(&faults, &[900], 3000), (vec![1, 0], Some("kill at 1.00 s".to_owned())));
+}
+
+#[test]
+fn a_write_after_a_restart_counts_for_the_next_fault() {
+    let faults = [("kill", 1000..2000), ("kill", 3000..4000)];
+    assert_eq!(blamed(&faults, &[2100], END), (vec![0, 1], Some("kill at 3.00 s".to_owned())));
+}
+
+#[test]
+fn the_nearest_fault_is_charged_but_is_no_cause() {
+    assert_eq!(blamed(&[("slow", 1000..3000)], &[2000], END), (vec![1], None));
+    assert_eq!(blamed(&[("kill", 1000..2000), ("slow", 5000..7000)], &[6000], END), (vec![1, 0], None));
 }
