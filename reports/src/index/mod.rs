@@ -129,7 +129,7 @@ pub struct IndexedRun {
     pub ok_rate: Option<f64>,
     /// p99 of all operations; in older records, of the operation with the most traffic.
     pub p99: Option<Nanos>,
-    /// The time without a write and the lost writes of the costliest fault, as the run's page shows them.
+    /// The longest time without a write and the lost writes of all faults, as the run's page shows them.
     pub(crate) cost: Option<[String; 2]>,
 }
 
@@ -213,8 +213,8 @@ impl IndexedRun {
         let traffic = Traffic::of(&run);
         let cost = JudgedRun::of(&run)
             .with_costs(record.read_costs().unwrap_or_default())
-            .costliest_fault()
-            .map(|(_, costliest)| cost::cells(costliest))
+            .cost()
+            .map(|(_, of_run)| cost::cells(&of_run))
             .map(|cells| [cost::WITHOUT_WRITE, cost::LOST_WRITES].map(|measure| cells[measure].clone()));
         let folder = folder.strip_prefix(root).unwrap_or(folder);
         let of_load = run.manifest.as_ref().filter(|manifest| matches!(manifest.kind, RunKind::Load));

@@ -97,11 +97,35 @@ impl JudgedRun<'_> {
         self.costs.is_empty() && !self.anomalies.iter().any(|one| one.kind == AnomalyKind::LostWrites)
     }
 
-    /// The fault that has lost the most writes, or else has had the longest time without one.
-    pub(crate) fn costliest_fault(&self) -> Option<(&FaultWindow, &FaultCost)> {
-        let faults = self.run.timeline.as_ref()?.faults.iter().zip(&self.costs);
-        let measured =
-            faults.filter(|(_, cost)| cost.time_without_write.is_some() || cost.lost_writes > Some(0));
-        measured.rev().max_by_key(|(_, cost)| (cost.lost_writes, cost.time_without_write))
+    /// The fault with the longest time without a write, and the cost of the run: that time, and the lost writes of all faults.
+    pub(crate) fn cost(&self) -> Option<(&FaultWindow, FaultCost)> {
+        let (number, cost) = of_run(&self.costs)?;
+        Some((self.run.timeline.as_ref()?.faults.get(number)?, cost))
+    }
+}
+
+fn of_run(costs: &[FaultCost]) -> Option<(usize, FaultCost)> {
+    let is_measured = |cost: &FaultCost| cost.time_without_write.is_some() || cost.lost_writes > Some(0);
+    let measured = costs.iter().enumerate().filter(|(_, cost)| is_measured(cost));
+    let (number, longest) =
+        measured.rev().max_by_key(|(_, cost)| (cost.time_without_write, cost.lost_writes))?;
+    let lost_writes = costs.iter().filter_map(|cost| cost.lost_writes).reduce(u64::saturating_add);
+    Some((number, FaultCost { lost_writes, ..longest.clone() }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_costs_its_longest_outage_and_all_of_its_losses() {
+        let cost = |time_without_write, lost| FaultCost {
+            time_without_write,
+            lost_writes: Some(lost),
+            ..FaultCost::default()
+        };
+        let costs = [cost(Some(346), 6), cost(Some(5440), 1), cost(None, 3)];
+        assert_eq!(of_run(&costs), Some((1, cost(Some(5440), 10))));
+        assert_eq!(of_run(&[cost(None, 0)]), None);
     }
 }

@@ -81,11 +81,17 @@ pub(super) fn numbers(judged: &JudgedRun<'_>) -> Vec<Fact> {
     if is_stopped || run.manifest.as_ref().is_some_and(|manifest| manifest.partial) {
         return numbers;
     }
-    let costliest = judged.costliest_fault().map(|(fault, cost)| {
-        let [without_write, ..] = cost::cells(cost);
+    let costliest = judged.cost().map(|(fault, cost)| {
+        let [without_write, ..] = cost::cells(&cost);
         let lost = cost.lost_writes.map(|lost| format!(", {} lost", format::plural(lost, "write")));
         let highest = if faults.len() > 1 { "the highest, " } else { "" };
-        let aside = format!("without a write{}; {highest}by {}", lost.unwrap_or_default(), fault.label);
+        let (lost, by) = (lost.unwrap_or_default(), &fault.label);
+        // Other faults may have lost the writes.
+        let aside = if faults.len() > 1 && cost.lost_writes > Some(0) {
+            format!("without a write (the highest, by {by}){lost} in all")
+        } else {
+            format!("without a write{lost}; {highest}by {by}")
+        };
         Fact::new("cost", Cell::from(without_write).aside(aside))
     });
     // An older record has only the times of recovery.
