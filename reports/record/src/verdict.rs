@@ -115,6 +115,9 @@ pub struct Found {
     /// When it began.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time: Option<crate::Nanos>,
+    /// When its deadline began to run, if that was later.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub due_from: Option<crate::Nanos>,
     /// The nodes that show it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<String>,

@@ -139,15 +139,15 @@ fn resolved_effects(brief: &Brief, record: &RunRecord) -> Vec<FaultEffect> {
     effects
 }
 
-/// The outage that a `wait` is, and the name of its cause. Another name is that of the last severe fault in it before the `deadline`:
+/// The outage that a `wait` is, and its cause. The name is that of the last severe fault in it before the `deadline`:
 /// the store may have recovered without that one.
-pub(super) fn outage(
+pub(super) fn outage<'a>(
     brief: &Brief,
-    record: &RunRecord,
+    record: &'a RunRecord,
     writes: &Writes,
     wait: Period,
     deadline: Nanos,
-) -> (Period, Option<String>, Option<String>) {
+) -> (Period, Option<&'a FaultWindow>, Option<String>) {
     let effects = resolved_effects(brief, record);
     let Outage { period, cause } = Outage::of(wait, &record.windows, &effects, writes);
     let later = record.windows.iter().zip(&effects).enumerate().filter(|(number, (window, effect))| {
@@ -156,7 +156,7 @@ pub(super) fn outage(
             && window.injected.is_some_and(|at| (period.from..=deadline).contains(&at))
     });
     let last = later.map(|(_, (window, _))| window).max_by_key(|window| window.injecting);
-    (period, cause.map(|number| named(&record.windows[number])), last.map(named))
+    (period, cause.map(|number| &record.windows[number]), last.map(named))
 }
 
 /// The writes that the verdict counts as lost; `None` if it does not say which these are.

@@ -61,7 +61,7 @@ fn link(record: &RunRecord, writes: &Writes, limit: Nanos, checks: &mut [Check])
             (Some(CheckName::NoCrashes), Some(name)) => is_by_dead_nodes(record, limit, name, found),
             // The outage has never ended.
             (Some(CheckName::RecoversWithin), Some(CheckName::ServesAgain | CheckName::Traffic)) => {
-                first.time.is_some_and(|began| writes.first_ack_from(began).is_none())
+                first.due_from.or(first.time).is_some_and(|began| writes.first_ack_from(began).is_none())
             }
             _ => false,
         }
@@ -90,14 +90,17 @@ fn link(record: &RunRecord, writes: &Writes, limit: Nanos, checks: &mut [Check])
 }
 
 /// Whether nodes that have crashed and stayed down explain what the check `name` has `found`: it is about them alone, or they have left
-/// no majority. A crash that came more than `limit` after the finding began explains nothing.
+/// no majority. A crash that came more than `limit` after a service was due explains nothing.
 fn is_by_dead_nodes(record: &RunRecord, limit: Nanos, name: CheckName, found: &Found) -> bool {
     let last = BTreeMap::from_iter(record.samples.iter().map(|sample| (&sample.node, sample)));
     let is_down = |node: &String| {
         record.errors.down_at_end.contains(node) || last.get(node).is_some_and(|sample| !sample.is_answer())
     };
     let in_time = record.errors.suspicious().into_iter().filter(|failed| {
-        found.time.is_none_or(|began| record.errors.beginning(failed) <= began.saturating_add(limit))
+        found
+            .due_from
+            .or(found.time)
+            .is_none_or(|began| record.errors.beginning(failed) <= began.saturating_add(limit))
     });
     let dead =
         BTreeSet::from_iter(in_time.filter_map(|failed| failed.node.as_ref().filter(|node| is_down(node))));
@@ -116,8 +119,9 @@ fn is_by_dead_nodes(record: &RunRecord, limit: Nanos, name: CheckName, found: &F
         CheckName::ServesAgain if found.time.is_none() => {
             lacks_majority || (others_agree && record.final_write() != Some(false))
         }
-        CheckName::RecoversWithin
-        | CheckName::ServesAgain
+        // A majority has to serve, whichever node the fault has hit.
+        CheckName::RecoversWithin => found.time.is_some() && lacks_majority,
+        CheckName::ServesAgain
         | CheckName::ServesClients
         | CheckName::NodesServe
         | CheckName::RequestsFinish
@@ -191,7 +195,7 @@ mod tests {
             [
                 late(Converges, None, &[]),
                 late(NoCrashes, None, &[]),
-                late(RecoversWithin, Some(100), &[]),
+                late(RecoversWithin, Some(100), &[node]),
                 late(NodesServe, Some(100), &[node]),
             ]
         };

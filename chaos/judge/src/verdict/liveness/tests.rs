@@ -246,6 +246,19 @@ fn the_finding_and_the_cost_have_one_figure_and_one_fault() {
 }
 
 #[test]
+fn the_finding_begins_with_its_outage_and_has_the_nodes_of_its_cause() {
+    let fault = [kill(&["n1", "n2"], 2 * SECOND, 4 * SECOND)];
+    let mut record = busy(&fault, |_, _, second| fails_if(second >= 2));
+    let timed = with_timeline(&brief(), &mut record, |run| {
+        writes::check(&Facts::new(run).expect("it has a deadline"))
+    });
+    let found = timed.check.found.expect("the deadline was missed");
+    assert_eq!(found.time, timed.period.map(|outage| outage.from));
+    assert_eq!([found.time, found.due_from].map(|time| time.map(|time| time / SECOND)), [Some(2), Some(4)]);
+    assert_eq!(found.nodes, ["n1", "n2"]);
+}
+
+#[test]
 fn a_single_write_is_no_recovery() {
     let fault = [kill(&["n1"], 5 * SECOND, 9 * SECOND)];
     let once = writes(&[4.9, 5.5]);

@@ -1,12 +1,14 @@
 //! The check `recovers_within`: writes must make progress while the same majority is available and a client waits for one.
 
+use std::collections::BTreeSet;
+
 use analysis::cost::Observed;
 use analysis::recovery::Leaders;
-use analysis::timeline::Needs;
+use analysis::timeline::{Needs, named};
 use analysis::{Period, seconds};
 use record::format::count;
 use record::outage::OUTAGE_MIN;
-use record::{CheckName, CheckStatus, Found, Nanos};
+use record::{CheckName, CheckStatus, EventKind, FaultWindow, Found, Function, Nanos};
 
 use super::{Facts, TimedCheck};
 use crate::verdict::faults;
@@ -33,17 +35,18 @@ pub(super) fn check(facts: &Facts<'_>) -> TimedCheck {
     if let Some((took, fault)) = slowest.as_ref().filter(|(took, _)| took.length() > limit) {
         let (outage, cause, later) = whole(facts, *took);
         let then = later.map_or_else(String::new, |later| format!(", followed by {later}"));
-        let cause = cause.map(|cause| format!("{cause}{then}"));
+        let nodes = cause.map(|cause| cause.targets.clone()).unwrap_or_default();
+        let cause = cause.map(|cause| format!("{}{then}", named(cause)));
         let more = match &cause {
             Some(cause) => format!(" after {cause}"),
             None => format!(" from {} on, before {fault}", seconds(outage.from)),
         };
         let what = format!("no new write was acknowledged for {}", seconds(outage.length()));
-        return missed(facts, outage, *took, Found { cause, ..Found::new(what) }, &more);
+        return missed(facts, outage, *took, Found { cause, nodes, ..Found::new(what) }, &more);
     }
     if let Some(due) = first_outage(facts, &stretches) {
         let (outage, last, _) = whole(facts, due);
-        let last = last.map_or_else(String::new, |fault| format!("; the last fault was {fault}"));
+        let last = last.map_or_else(String::new, |fault| format!("; the last fault was {}", named(fault)));
         let more =
             format!(" from {} on, although {}{last}", seconds(outage.from), facts.met(Needs::Majority));
         let what = format!("no write was acknowledged for {}", seconds(outage.length()));
@@ -68,8 +71,8 @@ pub(super) fn check(facts: &Facts<'_>) -> TimedCheck {
     name.check(CheckStatus::Pass, detail).into()
 }
 
-/// The outage in which a write was `due` for too long, as the cost of a fault has it, with the names that [`faults::outage`] gives.
-fn whole(facts: &Facts<'_>, due: Period) -> (Period, Option<String>, Option<String>) {
+/// The outage in which a write was `due` for too long, as the cost of a fault has it, with the faults that [`faults::outage`] gives.
+fn whole<'a>(facts: &Facts<'a>, due: Period) -> (Period, Option<&'a FaultWindow>, Option<String>) {
     let load = Observed {
         events: &facts.record.events,
         final_reads_from: facts.record.final_reads_from,
@@ -84,10 +87,26 @@ fn whole(facts: &Facts<'_>, due: Period) -> (Period, Option<String>, Option<Stri
 /// The result for an `outage`. Only the part of it in which a write was `due` decides.
 fn missed(facts: &Facts<'_>, outage: Period, due: Period, found: Found, more: &str) -> TimedCheck {
     let mut check = facts.missed(CheckName::RecoversWithin, due, facts.limit, found, more).check;
+    if let Some(found) = &mut check.found {
+        (found.time, found.due_from) = (Some(outage.from), Some(due.from).filter(|at| *at > outage.from));
+        if found.nodes.is_empty() {
+            found.nodes = refusing(facts, outage);
+        }
+    }
     if outage.length() >= due.length() + OUTAGE_MIN {
         check.detail += &format!("; a write was due from {} to {}", seconds(due.from), seconds(due.until));
     }
     TimedCheck { check, period: Some(outage) }
+}
+
+/// The nodes at which writes have failed in an outage.
+fn refusing(facts: &Facts<'_>, outage: Period) -> Vec<String> {
+    let failed = facts.record.events.iter().filter(|event| {
+        event.f != Function::Read
+            && matches!(event.kind, EventKind::Fail | EventKind::Info)
+            && (outage.from..outage.until).contains(&event.time)
+    });
+    Vec::from_iter(BTreeSet::from_iter(failed.filter_map(|event| event.node.clone())))
 }
 
 /// The time from a fault to the next acknowledged write.
