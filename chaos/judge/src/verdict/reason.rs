@@ -125,9 +125,12 @@ impl Judgement {
         }
     }
 
-    /// Adds a line to the reason.
+    /// Adds a line to the reason. Notes stay behind all other lines.
     pub fn state(&mut self, line: &str) {
-        self.verdict.reason += &format!("\n{line}");
+        let reason = &mut self.verdict.reason;
+        let first_note = reason.find("\nnote: ").filter(|_| !line.starts_with("note: "));
+        let at = first_note.unwrap_or(reason.len());
+        reason.insert_str(at, &format!("\n{line}"));
     }
 
     /// Says if not all evidence was used.
@@ -212,4 +215,19 @@ fn is_too_long(reason: &str) -> bool {
 pub(super) fn distinct(errors: &[String]) -> Vec<&str> {
     let mut seen = BTreeSet::new();
     errors.iter().map(String::as_str).filter(|error| seen.insert(*error)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn notes_come_after_the_evidence() {
+        let mut judgement = Judgement::new(Vec::new(), Vec::new(), None);
+        judgement.verdict.reason = "lost".to_owned();
+        for line in ["note: a", "k9 has v1", "note: b", "the last sync"] {
+            judgement.state(line);
+        }
+        assert_eq!(judgement.verdict.reason, "lost\nk9 has v1\nthe last sync\nnote: a\nnote: b");
+    }
 }
