@@ -90,7 +90,8 @@ impl Observed<'_> {
         let dropping = rollbacks
             .clone()
             .filter(|number| is(*number, |effect| effect.data != OnData::Kept) && begins(number) < missed_at);
-        let last_until = |time| harmful.clone().filter(|number| begins(number) <= time).max_by_key(begins);
+        let last_until =
+            |time: Nanos| harmful.clone().filter(|number| begins(number) <= time).max_by_key(begins);
         let shown = (loss.allowed_at.and_then(last_until))
             .or(dropping.min_by_key(begins))
             .or(in_force.max_by_key(begins))
