@@ -1,6 +1,5 @@
 //! An allowed anomaly has a word and a colour of its own in every output, and is never green.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use record::{
@@ -68,6 +67,7 @@ fn no_output_of_a_suite_counts_it_as_passed() {
         outcome: Outcome::Pass,
         reason: HEADLINE.to_owned(),
         findings: vec![Finding { check: "lost_writes".to_owned(), detail: HEADLINE.to_owned() }],
+        measured: None,
     };
     let suite = Suite {
         runs: vec![run],
@@ -81,8 +81,8 @@ fn no_output_of_a_suite_counts_it_as_passed() {
         ],
         ..Suite::default()
     };
-    let (directory, stores) = (tempfile::tempdir().unwrap(), BTreeMap::new());
-    let results = SuiteResults { suite: &suite, directory: directory.path(), stores: &stores, runs: None };
+    let directory = tempfile::tempdir().unwrap();
+    let results = SuiteResults { suite: &suite, directory: directory.path(), runs: None };
     let document = results.document(Place::Nowhere);
     for (text, scenario) in [
         (without_padding(&document.text(Depth::Brief, ColorMode::Never)), "\na 0 of 1 1 allowed anomaly\n"),

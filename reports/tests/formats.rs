@@ -63,6 +63,7 @@ fn a_suite_is_shown_scenario_by_scenario() {
         outcome: Outcome::Pass,
         reason: "All held.".to_owned(),
         findings: Vec::new(),
+        measured: None,
     };
     let suite = Suite {
         planned: 3,

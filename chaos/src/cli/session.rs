@@ -1,8 +1,8 @@
 //! Prints the runs of `run`, `replay` and `drill`, and summarizes them at the end.
 
-use std::collections::BTreeMap;
 use std::error::Error;
 use std::path::Path;
+use std::sync::OnceLock;
 
 use hosts::place::Inventory;
 use hunt::flags::RunFlags;
@@ -38,7 +38,7 @@ pub(super) fn run(
         prefers_one_job: arguments.repeat > 1 || arguments.show.demands_screen(),
         fail_fast: arguments.fail_fast,
     };
-    let printer = Printer { arguments, flags };
+    let printer = Printer { arguments, flags, only_run: OnceLock::new() };
     let result = suite::run(options, name, entries, &super::interruptible(doing)?, &printer)?;
     Ok(printer.finish(result))
 }
@@ -46,6 +46,8 @@ pub(super) fn run(
 struct Printer<'a> {
     arguments: &'a RunArgs,
     flags: &'a RunFlags,
+    /// The document of the run, if no other is planned. Its folder may lack the files to make it again.
+    only_run: OnceLock<Document>,
 }
 
 impl Observer for Printer<'_> {
@@ -83,6 +85,9 @@ impl Observer for Printer<'_> {
             None => "none (it could not be written)".to_owned(),
         };
         let (judged, verdict) = (finished.judged(), finished.verdict());
+        if suite.planned == 1 {
+            self.only_run.get_or_init(|| judged.document());
+        }
         let is_one_of_many = suite.planned > 1 && !self.arguments.show.verbose;
         edges::streams::print_coloured(match verdict.outcome {
             _ if self.arguments.json => format!("{}\n", serde_json::to_string(&judged.summary_json())?),
@@ -100,15 +105,9 @@ impl Observer for Printer<'_> {
         Ok(())
     }
 
-    fn saved(
-        &self,
-        suite: &Suite,
-        directory: &Path,
-        stores: &BTreeMap<String, String>,
-    ) -> Result<(), Box<dyn Error>> {
-        self.arguments
-            .results
-            .update_junit(|| SuiteResults { suite, directory, stores, runs: None }.document(Place::Nowhere))
+    fn saved(&self, suite: &Suite, directory: &Path) -> Result<(), Box<dyn Error>> {
+        let results = SuiteResults { suite, directory, runs: None };
+        self.arguments.results.update_junit(|| results.document(Place::Nowhere))
     }
 }
 
@@ -118,19 +117,18 @@ impl Printer<'_> {
     }
 
     /// Prints the summary of all runs. The outcome is at least `Error` if that fails.
-    fn finish(&self, mut result: SuiteResult) -> SuiteResult {
+    fn finish(mut self, mut result: SuiteResult) -> SuiteResult {
         let is_printed = result.has_index && !self.arguments.gallery;
-        let is_wanted = is_printed || self.arguments.results.has_summary();
-        let runs = is_wanted.then(|| SideBySide::read(std::slice::from_ref(&result.root)).ok()).flatten();
-        let results = SuiteResults {
-            suite: &result.suite,
-            directory: &result.root,
-            stores: &result.stores,
-            runs: runs.as_ref(),
-        };
+        let runs =
+            result.has_index.then(|| SideBySide::read(std::slice::from_ref(&result.root)).ok()).flatten();
+        let results = SuiteResults { suite: &result.suite, directory: &result.root, runs: runs.as_ref() };
         // Only the page has links, so one document serves all outputs.
         let page = result.root.join(RESULTS_PAGE);
-        let mut document = results.document(Place::File(&page));
+        let mut document = if result.has_index {
+            results.document(Place::File(&page))
+        } else {
+            results.of_only_run(self.only_run.take())
+        };
         let printed = if is_printed { self.print_summary(results, &mut document, &page) } else { Ok(()) };
         let written = self.arguments.results.finish(&document);
         for error in std::iter::once(printed).chain(written).filter_map(Result::err) {

@@ -42,11 +42,6 @@ impl ResultArgs {
         self.junit.is_some() || self.summary.is_some()
     }
 
-    /// Whether there is a place for Markdown.
-    pub fn has_summary(&self) -> bool {
-        self.summary.is_some() || step_summary().is_some()
-    }
-
     /// Checks before the first run that the files are writable. Returns an error message.
     pub fn open(&mut self) -> Result<(), String> {
         self.opened_junit = self.junit.as_deref().map(open_output).transpose()?;

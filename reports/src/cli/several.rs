@@ -1,6 +1,5 @@
 //! A directory of several runs: a hunt, a suite, a sweep or a benchmark.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
@@ -46,8 +45,7 @@ impl Several {
         match self {
             Several::Hunt(hunt) => hunt_document(hunt, directory, place),
             Several::Suite(suite, runs) => {
-                SuiteResults { suite, directory, stores: &BTreeMap::new(), runs: runs.as_ref() }
-                    .document(place)
+                SuiteResults { suite, directory, runs: runs.as_ref() }.document(place)
             }
             Several::Columns(columns) => columns.document(place),
         }

@@ -1,9 +1,8 @@
 //! The document of a suite: several scenarios, or several runs of one.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
-use record::{Ending, Median, Outcome, REPORT_FILE, ScenarioRuns, Suite, SuiteRun, format};
+use record::{Ending, Header, Median, Outcome, REPORT_FILE, Suite, SuiteRun, format};
 
 use super::run::{evidence_in, untried_among};
 use crate::document::{
@@ -21,8 +20,6 @@ const SEEDS_MAX: usize = 10;
 pub struct SuiteResults<'a> {
     pub suite: &'a Suite,
     pub directory: &'a Path,
-    /// The label of the store of some scenarios.
-    pub stores: &'a BTreeMap<String, String>,
     /// The runs, if they have left their folders.
     pub runs: Option<&'a SideBySide>,
 }
@@ -40,9 +37,7 @@ impl SuiteResults<'_> {
         let mut document =
             Document::of_ending(&suite.name, &Ending::of_outcome(outcome, has_anomaly, &reason));
         document.kind = vec!["suite".to_owned(), suite.started_at.clone()];
-        let stores =
-            repeats::grouped(self.stores.values(), |store| *store).into_iter().map(|same| same[0].clone());
-        let stores = self.runs.map(SideBySide::labels).unwrap_or_else(|| stores.collect());
+        let stores = self.runs.map_or_else(|| self.stores(), SideBySide::labels);
         document.store = Some(stores.join("; ")).filter(|stores| !stores.is_empty());
         let failed = suite.runs.iter().filter(|run| !ending(run).is_good());
         let mut groups = repeats::grouped(failed, |run| {
@@ -65,10 +60,8 @@ impl SuiteResults<'_> {
         }
         document.sections.extend([recoveries(suite), self.list(place)]);
         document.sections.extend(self.runs.map(super::side_by_side::method));
-        let store = document.store.clone();
-        document
-            .tests
-            .extend(suite.scenarios.iter().map(|scenario| self.tests(scenario, store.as_ref(), place)));
+        document.tests =
+            Vec::from_iter(suite.runs.iter().map(|run| self.tests(run, document.store.as_ref(), place)));
         document.tests.extend((missing > 0).then(|| {
             let reason = format!("{} missing: the suite ended early", format::plural(missing, "run"));
             let case = Case::new(
@@ -81,10 +74,26 @@ impl SuiteResults<'_> {
         document
     }
 
+    /// One run is no suite: its document is its `own`, or its ending if it has no record. Its test is named like those of a suite.
+    pub fn of_only_run(self, own: Option<Document>) -> Document {
+        let whole = self.document(Place::Nowhere);
+        let [run] = &self.suite.runs[..] else { return whole };
+        let own = own.unwrap_or_else(|| Document {
+            next: vec![rerun(run)],
+            ..Document::of_ending(&run.scenario, &ending(run))
+        });
+        Document { tests: whole.tests, ..own }
+    }
+
+    /// The different stores of the runs.
+    fn stores(self) -> Vec<String> {
+        let stores = repeats::grouped(self.suite.runs.iter().filter_map(store), |store| *store);
+        stores.iter().map(|same| same[0].clone()).collect()
+    }
+
     fn finding(self, same: &[&SuiteRun], place: Place<'_>) -> Finding {
         let (first, folder) = (same[0], self.directory.join(&same[0].folder));
-        let store =
-            self.stores.get(&first.scenario).filter(|own| self.stores.values().any(|other| other != *own));
+        let store = store(first).filter(|_| self.stores().len() > 1);
         let store = store.map(|store| format!(" on {store}")).unwrap_or_default();
         let mut seen = format!("{} run {}{store}, seed {}", first.scenario, first.number, first.seed);
         if same.len() > 1 {
@@ -96,7 +105,7 @@ impl SuiteResults<'_> {
                 format::count(same.len() - 1, "more run")
             );
         }
-        let mut facts = vec![Fact::new("seen", seen), Fact::code("rerun", format::command(&first.command))];
+        let mut facts = vec![Fact::new("seen", seen), rerun(first)];
         let page = folder.join(REPORT_FILE);
         facts.push(Fact::new("page", Cell::code(place.name(&page)).link(place.link(&page))));
         // Each run has printed its evidence already.
@@ -110,13 +119,9 @@ impl SuiteResults<'_> {
         Finding { headline: Headline::from(&ending(first)), facts, is_folded: false }
     }
 
-    fn runs_of(&self, scenario: &ScenarioRuns) -> Vec<&SuiteRun> {
-        self.suite.runs.iter().filter(|run| run.scenario == scenario.scenario).collect()
-    }
-
     fn scenarios(self) -> Section {
         let rows = self.suite.scenarios.iter().map(|scenario| {
-            let runs = self.runs_of(scenario);
+            let runs = Vec::from_iter(self.suite.runs.iter().filter(|run| run.scenario == scenario.scenario));
             row![&scenario.scenario, tally(&runs, ""), not_passed(runs.iter().copied()).join(", ")]
         });
         let columns = [Column::text("scenario"), Column::number("passed"), Column::text("not passed")];
@@ -137,25 +142,23 @@ impl SuiteResults<'_> {
     }
 
     /// A run has the name of its scenario and its number, not of its seed, so that collectors can match it across suites.
-    fn tests(self, scenario: &ScenarioRuns, of_suite: Option<&String>, place: Place<'_>) -> Cases {
-        let runs = self.runs_of(scenario);
-        let case = |run: &&SuiteRun| Case {
+    fn tests(self, run: &SuiteRun, of_suite: Option<&String>, place: Place<'_>) -> Cases {
+        let case = Case {
             facts: if ending(run).is_good() { Vec::new() } else { self.description(run, place) },
             output: vec![
                 Fact::new("seed", run.seed.to_string()),
                 Fact::code("folder", run.folder.display()),
-                Fact::code("rerun", format::command(&run.command)),
+                rerun(run),
             ],
             time: Some(run.took),
             ..Case::new(&run.scenario, format!("run {}", run.number), ending(run))
         };
-        let store = self.stores.get(&scenario.scenario).or(of_suite).map(|store| ("store", store.clone()));
-        Cases {
-            name: scenario.scenario.clone(),
-            time: runs.iter().map(|run| run.took).sum(),
-            properties: store.into_iter().chain([("started_at", self.suite.started_at.clone())]).collect(),
-            cases: runs.iter().map(case).collect(),
-        }
+        let header = run.measured.clone().unwrap_or_else(|| Header {
+            store: of_suite.cloned(),
+            started_at: Some(self.suite.started_at.clone()),
+            ..Header::default()
+        });
+        Cases { name: run.scenario.clone(), time: run.took, properties: header.fields(), cases: vec![case] }
     }
 
     /// Most CI servers show nothing of a failed test but its description.
@@ -164,7 +167,7 @@ impl SuiteResults<'_> {
         let told = Vec::from_iter(details.chain([run.reason.as_str()])).join("\n");
         let mut facts = checks(run);
         facts.extend(evidence_in(&self.directory.join(&run.folder), place, &told));
-        facts.push(Fact::code("rerun", format::command(&run.command)));
+        facts.push(rerun(run));
         facts.extend(help(run));
         facts
     }
@@ -172,6 +175,14 @@ impl SuiteResults<'_> {
 
 fn ending(run: &SuiteRun) -> Ending {
     Ending::of_outcome(run.outcome, run.is_allowed_anomaly(), &run.reason)
+}
+
+fn store(run: &SuiteRun) -> Option<&String> {
+    run.measured.as_ref()?.store.as_ref()
+}
+
+fn rerun(run: &SuiteRun) -> Fact {
+    Fact::code("rerun", format::command(&run.command))
 }
 
 /// The checks that have not passed, as far as the reason does not tell of them.
@@ -240,10 +251,11 @@ fn recoveries(suite: &Suite) -> Section {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
     use std::path::PathBuf;
 
     use quick_junit::{Report, TestCaseStatus};
-    use record::{FaultRuns, Recoveries};
+    use record::{FaultRuns, Recoveries, ScenarioRuns};
 
     use super::*;
     use crate::ColorMode;
@@ -268,6 +280,12 @@ mod tests {
             outcome,
             reason: reason.into(),
             findings,
+            measured: (outcome != Outcome::Error).then(|| Header {
+                store: Some("etcd 3.4".into()),
+                started_at: Some(format!("2027-01-02T03:04:0{number}Z")),
+                length_s: Some(1.5),
+                ok_per_s: Some(100.0 * number as f64),
+            }),
         }
     }
 
@@ -311,9 +329,7 @@ mod tests {
     }
 
     fn document(suite: &Suite) -> Document {
-        let stores = BTreeMap::from([("leader-kill".to_owned(), "etcd 3.4".to_owned())]);
-        SuiteResults { suite, directory: Path::new("out"), stores: &stores, runs: None }
-            .document(Place::Nowhere)
+        SuiteResults { suite, directory: Path::new("out"), runs: None }.document(Place::Nowhere)
     }
 
     /// The text without its padding.
@@ -374,17 +390,43 @@ mod tests {
         assert_eq!((report.tests, report.failures, report.errors, skipped), (11, 2, 1, 2));
         let last = report.test_suites.last().unwrap();
         assert_eq!(last.test_cases[0].name.as_str(), "missing runs");
-        let lost = &report.test_suites[0].test_cases[6];
+        let lost = &report.test_suites[6].test_cases[0];
         assert_eq!(lost.name.as_str(), "run 7");
         let TestCaseStatus::NonSuccess { message, description, .. } = &lost.status else {
             panic!("{text}");
         };
         assert_eq!(message.as_ref().unwrap().as_str(), "lost_writes: 3 writes are gone");
         assert!(description.as_ref().unwrap().contains("k7 | <lost>"));
-        let TestCaseStatus::Skipped { message, .. } = &report.test_suites[1].test_cases[0].status else {
+        let TestCaseStatus::Skipped { message, .. } = &report.test_suites[7].test_cases[0].status else {
             panic!("{text}");
         };
         assert_eq!(message.as_ref().unwrap().as_str(), "too little traffic");
+    }
+
+    #[test]
+    fn junit_says_what_each_run_has_measured() {
+        let report = Report::deserialize_from_str(&document(&suite()).junit().unwrap()).unwrap();
+        let second = &report.test_suites[1];
+        let properties =
+            second.properties.iter().map(|one| format!("{}={}", one.name.as_str(), one.value.as_str()));
+        assert_eq!(second.name.as_str(), "leader-kill");
+        assert_eq!(
+            Vec::from_iter(properties),
+            ["store=etcd 3.4", "started_at=2027-01-02T03:04:02Z", "length_s=1.500", "ok_per_s=200.000"]
+        );
+    }
+
+    #[test]
+    fn an_only_run_without_a_record_has_its_verdict_and_is_no_suite() {
+        let suite = Suite { runs: vec![run("cut", 1, Outcome::Error, "no ports")], ..Suite::default() };
+        let document =
+            SuiteResults { suite: &suite, directory: Path::new("out"), runs: None }.of_only_run(None);
+        let (text, junit) = (document.markdown(), document.junit().unwrap());
+        assert!(text.starts_with("### cut: error\n\nno ports\n") && !text.contains("suite"), "{text}");
+        assert!(
+            junit.contains("<testsuite name=\"cut\"") && junit.contains("<error message=\"no ports\""),
+            "{junit}"
+        );
     }
 
     /// GitLab shows only the text of an element, not its attributes.
@@ -393,7 +435,7 @@ mod tests {
         let mut suite = suite();
         suite.runs.iter_mut().for_each(|run| run.findings.clear());
         let report = Report::deserialize_from_str(&document(&suite).junit().unwrap()).unwrap();
-        let TestCaseStatus::NonSuccess { description, .. } = &report.test_suites[1].test_cases[1].status
+        let TestCaseStatus::NonSuccess { description, .. } = &report.test_suites[8].test_cases[0].status
         else {
             panic!("{report:?}");
         };
@@ -419,12 +461,11 @@ mod tests {
         let folder = here.path().join("cut/3");
         std::fs::create_dir_all(&folder).unwrap();
         std::fs::write(folder.join("verdict.json"), verdict.to_string()).unwrap();
-        let results =
-            SuiteResults { suite: &suite, directory: here.path(), stores: &BTreeMap::new(), runs: None };
+        let results = SuiteResults { suite: &suite, directory: here.path(), runs: None };
         let report =
             Report::deserialize_from_str(&results.document(Place::Nowhere).junit().unwrap()).unwrap();
         let TestCaseStatus::NonSuccess { description: Some(text), .. } =
-            &report.test_suites[1].test_cases[2].status
+            &report.test_suites[9].test_cases[0].status
         else {
             panic!("{report:?}");
         };

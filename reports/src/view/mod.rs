@@ -7,7 +7,6 @@ pub(crate) mod cost;
 pub(crate) mod course;
 mod explain;
 mod findings;
-mod header;
 pub(crate) mod hunt;
 pub(crate) mod logs;
 pub(crate) mod marks;
@@ -30,8 +29,8 @@ pub use explain::ExplainCommand;
 pub(crate) use explain::outcome_of;
 pub(crate) use findings::{Finding, beginning, operation_text, operation_text_in, proof_rows};
 pub use findings::{JudgedRun, with_evidence, with_periods};
-pub(crate) use header::Header;
 pub(crate) use notes::{missed_note, notes, source_note};
+pub(crate) use record::Header;
 
 /// The ending of a run in a word and a sentence.
 pub(crate) fn headline(run: &Run) -> Headline {

@@ -42,6 +42,8 @@ pub(super) struct Ended<'a> {
     pub(super) took: Duration,
     /// The run's verdict.
     pub(super) verdict: &'a Verdict,
+    /// What the run has measured, if it has a record.
+    pub(super) measured: Option<record::Header>,
     /// The run's planned faults, in order.
     pub(super) plan: Vec<String>,
     /// The recovery from each fault; empty if the run was aborted.
@@ -104,6 +106,7 @@ impl Collection {
             outcome: ended.verdict.outcome,
             reason: ended.verdict.reason.clone(),
             findings: findings(ended.verdict),
+            measured: ended.measured,
         });
         *summary.outcomes.entry(ended.verdict.outcome).or_default() += 1;
         summary.recovery = measured.recovery();

@@ -6,7 +6,6 @@
 mod collection;
 mod runs;
 
-use std::collections::BTreeMap;
 use std::error::Error;
 use std::path::{Path, PathBuf};
 
@@ -95,13 +94,8 @@ pub trait Observer: Sync {
         suite: &Suite,
     ) -> Result<(), Box<dyn Error>>;
 
-    /// Takes the suite after each run, with the [`SuiteResult::stores`].
-    fn saved(
-        &self,
-        suite: &Suite,
-        directory: &Path,
-        stores: &BTreeMap<String, String>,
-    ) -> Result<(), Box<dyn Error>>;
+    /// Takes the suite after each run.
+    fn saved(&self, suite: &Suite, directory: &Path) -> Result<(), Box<dyn Error>>;
 }
 
 /// Takes the events of one run, and is dropped at its end.
@@ -131,8 +125,6 @@ pub struct SuiteResult {
     pub suite: Suite,
     /// In order of the runs.
     pub verdicts: Vec<Verdict>,
-    /// The name and version of the store of each scenario.
-    pub stores: BTreeMap<String, String>,
     /// The directory of the run, or of all of them.
     pub root: PathBuf,
     /// Whether it is that of all of them.
@@ -161,7 +153,6 @@ pub fn run(
         layout: FolderLayout::new(options.out, &name, entries)?,
         collection: Collection::new(name, &labels, planned, command, rfc3339(unix_time_ms())),
         verdicts: Vec::new(),
-        stores: BTreeMap::new(),
         has_output_error: false,
         abort_notice: None,
     };
@@ -175,7 +166,6 @@ struct Session<'a> {
     layout: FolderLayout,
     collection: Collection,
     verdicts: Vec<Verdict>,
-    stores: BTreeMap<String, String>,
     /// Some results could not be written.
     has_output_error: bool,
     /// Set once an external cluster has to be spared. No other run follows.
@@ -270,8 +260,6 @@ impl Session<'_> {
             verdict.reason += &format!("\nnote: {note}");
         }
         let finished = finished.as_ref().ok();
-        let store = finished.and_then(|finished| record::Label::of(finished.manifest()));
-        self.stores.extend(store.map(|store| (selected.label.clone(), store.to_string())));
         // A run that was stopped early has no complete recovery times.
         let complete = finished.filter(|finished| !finished.manifest().partial && finished.halt().is_none());
         let timeline = complete.and_then(|finished| finished.run.timeline.as_ref());
@@ -283,6 +271,7 @@ impl Session<'_> {
             command: attempt.command,
             took: attempt.took,
             verdict: &verdict,
+            measured: finished.map(|finished| record::Header::of(&finished.run)),
             plan: plan.iter().map(ToString::to_string).collect(),
             faults: timeline.map_or(&[], |timeline| &timeline.faults),
         });
@@ -298,7 +287,7 @@ impl Session<'_> {
         if let FolderLayout::Suite { root, .. } = &self.layout {
             self.collection.suite().write(root)?;
         }
-        self.observer.saved(self.collection.suite(), self.layout.root(), &self.stores)
+        self.observer.saved(self.collection.suite(), self.layout.root())
     }
 
     fn finish(self) -> SuiteResult {
@@ -315,7 +304,6 @@ impl Session<'_> {
             outcome: suite.worst().max(least),
             suite: suite.clone(),
             verdicts: self.verdicts,
-            stores: self.stores,
             root: self.layout.root().to_owned(),
             has_index: matches!(self.layout, FolderLayout::Suite { .. }),
             abort_notice: self.abort_notice,

@@ -8,6 +8,7 @@ mod error;
 mod event_line;
 mod folder;
 mod gallery;
+mod header;
 mod hunt;
 mod identity;
 mod journal;
@@ -37,6 +38,7 @@ pub use folder::{
     RunFolder, TIMELINE_FILE, VERDICT_FILE, default_run_path, read_document,
 };
 pub use gallery::{GALLERY_FILE, GALLERY_PAGE, GalleryCell};
+pub use header::Header;
 pub use hunt::{
     Checkpoint, CrashPointCount, FastClockFind, Find, HUNT_FILE, HUNT_PAGE, Hunt, HuntCounts, HuntEnd,
     HuntRun, HuntTimes, MergedShard, NotShrunk, Reproduction, Shard, ShardState, Shrunk, SituationCount,

@@ -54,6 +54,9 @@ pub struct SuiteRun {
     pub reason: String,
     /// Checks that did not pass.
     pub findings: Vec<Finding>,
+    /// `None` if the run has left no record, or is of a release before 1.1.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub measured: Option<super::Header>,
 }
 
 impl SuiteRun {

@@ -2,24 +2,26 @@
 
 use std::time::UNIX_EPOCH;
 
-use record::{Label, Load, Run};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
+
+use super::{Label, Load, Run};
 
 /// The store, the start, the length and the throughput of a run, as far as its record has them.
-#[derive(Debug, Serialize)]
-pub(crate) struct Header {
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Header {
     /// The store with its version and its unusual settings.
-    pub(crate) store: Option<String>,
+    pub store: Option<String>,
     /// RFC 3339 in UTC. Nodes are started and records are written after it, so the load begins later.
-    pub(crate) started_at: Option<String>,
+    pub started_at: Option<String>,
     /// Length of the load, without warm-up and drain.
-    pub(crate) length_s: Option<f64>,
+    pub length_s: Option<f64>,
     /// Successful operations per second, all kinds together.
-    pub(crate) ok_per_s: Option<f64>,
+    pub ok_per_s: Option<f64>,
 }
 
 impl Header {
-    pub(crate) fn of(run: &Run) -> Header {
+    /// That of a run or a load.
+    pub fn of(run: &Run) -> Header {
         let (manifest, load) = (run.manifest.as_ref(), run.load.as_ref());
         Header {
             store: manifest.and_then(Label::of).map(|label| label.to_string()),
@@ -30,7 +32,7 @@ impl Header {
     }
 
     /// The known fields as text, by their names.
-    pub(crate) fn fields(self) -> Vec<(&'static str, String)> {
+    pub fn fields(self) -> Vec<(&'static str, String)> {
         let fields = [
             ("store", self.store),
             ("started_at", self.started_at),
@@ -41,7 +43,7 @@ impl Header {
     }
 
     /// The start in seconds since 1970.
-    pub(crate) fn start_s(&self) -> Option<f64> {
+    pub fn start_s(&self) -> Option<f64> {
         let start = humantime::parse_rfc3339(self.started_at.as_deref()?).ok()?;
         Some(start.duration_since(UNIX_EPOCH).ok()?.as_secs_f64())
     }
