@@ -108,13 +108,15 @@ impl SuiteResults<'_> {
         let mut facts = vec![Fact::new("seen", seen), rerun(first)];
         let page = folder.join(REPORT_FILE);
         facts.push(Fact::new("page", Cell::code(place.name(&page)).link(place.link(&page))));
-        // Each run has printed its evidence already.
         let mut evidence = evidence_in(&folder, place, &first.reason);
         if evidence.is_empty() {
             evidence = checks(first);
         }
         let statements = Fact::lines("details", first.reason.lines().skip(1));
-        facts.extend(statements.into_iter().chain(evidence).map(|fact| fact.at(Depth::Full)));
+        // Each run has printed its proof already.
+        let is_brief = |fact: &Fact| ["cause", "time", "also"].contains(&fact.label.as_str());
+        let told = statements.into_iter().chain(evidence);
+        facts.extend(told.map(|fact| if is_brief(&fact) { fact } else { fact.at(Depth::Full) }));
         facts.extend(help(first));
         Finding { headline: Headline::from(&ending(first)), facts, is_folded: false }
     }
@@ -443,12 +445,13 @@ mod tests {
     }
 
     #[test]
-    fn junit_has_the_cause_of_each_finding_and_the_commands_that_repeat_it() {
+    fn each_finding_has_its_cause_and_in_junit_the_commands_that_repeat_it() {
         let (here, suite) = (tempfile::tempdir().unwrap(), suite());
         let check = |name: &str, cause: &str| {
             let found = record::Found {
                 sentence: format!("{name} has failed"),
                 cause: Some(cause.to_owned()),
+                time: Some(3939 * MS),
                 replay: Some(format!("kept/{name}")),
                 ..record::Found::default()
             };
@@ -462,8 +465,13 @@ mod tests {
         std::fs::create_dir_all(&folder).unwrap();
         std::fs::write(folder.join("verdict.json"), verdict.to_string()).unwrap();
         let results = SuiteResults { suite: &suite, directory: here.path(), runs: None };
-        let report =
-            Report::deserialize_from_str(&results.document(Place::Nowhere).junit().unwrap()).unwrap();
+        let document = results.document(Place::Nowhere);
+        let brief =
+            Vec::from_iter(document.text(Depth::Brief, ColorMode::Never).split_whitespace()).join(" ");
+        for part in ["cause: an undone write", "cause: a full disk", "time: 3.939 s"] {
+            assert!(brief.contains(part), "{part}: {brief}");
+        }
+        let report = Report::deserialize_from_str(&document.junit().unwrap()).unwrap();
         let TestCaseStatus::NonSuccess { description: Some(text), .. } =
             &report.test_suites[9].test_cases[0].status
         else {
