@@ -54,7 +54,7 @@ fn hunts(hunts: &[IndexedHunt]) -> Section {
         let headline = view::headline(hunt);
         let shards = view::counted_shards(hunt).map(|shards| format!("merged from {shards} shards"));
         row![
-            Cell::from(view::name(hunt, &hunt.store))
+            Cell::from(view::name(hunt, &hunt.label().to_string()))
                 .link(page.as_deref().map(format::relative_url))
                 .aside(shards.unwrap_or_default()),
             Cell::badge(headline.tone, headline.word),

@@ -48,7 +48,7 @@ pub fn hunt_document(hunt: &Hunt, directory: &Path, place: Place<'_>) -> Documen
     let files = Files { program, directory, place };
     let mut document = Document::of_ending("hunt", &view::ending(hunt));
     document.headline = view::headline(hunt);
-    document.store = Some(hunt.store.clone() + if hunt.engine == "sim" { ", simulated" } else { "" });
+    document.store = Some(hunt.label().to_string());
     document.about = "Generated episodes of faults under load, on a new cluster for each run.".to_owned();
     let time = format!("{} of {}", format::duration(hunt.duration), format::duration(hunt.planned));
     let seeds = view::counted_shards(hunt).map_or(format!("seed {}", hunt.seed), |shards| shards + " shards");
@@ -329,7 +329,7 @@ fn tests(hunt: &Hunt, findings: &[Alike<'_>], document: &Document) -> Cases {
         name: view::name(hunt, hunt.store_name()),
         time: hunt.duration,
         properties: vec![
-            ("store", hunt.store.clone()),
+            ("store", hunt.label().to_string()),
             ("started_at", hunt.started_at.clone()),
             ("runs", hunt.counts.runs().to_string()),
             ("command", format::command(&hunt.command)),
@@ -474,6 +474,19 @@ mod tests {
             "it need not survive them",
         ] {
             assert!(page.contains(text), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_hunt_names_the_settings_of_its_store() {
+        let older = Hunt { options: [("--with".into(), "mode=lazy".into())].into(), ..view::example() };
+        let newer = Hunt { settings: Some(vec!["mode=lazy".into(), "tick=5".into()]), ..older.clone() };
+        for (hunt, label) in
+            [(older, "etcd 3.4.23 with mode=lazy"), (newer, "etcd 3.4.23 with mode=lazy, tick=5")]
+        {
+            let document = hunt_document(&hunt, Path::new("out"), Place::Nowhere);
+            assert_eq!(document.store.as_deref(), Some(label));
+            assert!(document.junit().unwrap().contains(&format!("name=\"store\" value=\"{label}\"")));
         }
     }
 

@@ -35,6 +35,11 @@ pub(super) fn new_record(given: &Options, scenario: &Scenario, place: Option<&In
         options: options(given, store),
         shard: given.shard,
         store: name_of(store) + version,
+        settings: Some(runner::non_default_settings(
+            scenario,
+            &given.flags.node_arguments,
+            runner::is_external(place),
+        )),
         engine: given.flags.engine.to_string(),
         evidence: scenario.demands.evidence().to_string(),
         generator: Generator::VERSION,

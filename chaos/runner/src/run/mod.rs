@@ -59,7 +59,7 @@ pub use self::footprint::{WriteVolume, needs_trial_restarts};
 pub use self::leftovers::{HealError, Healed, heal, heal_and_forget, unhealed};
 pub use self::origin::{hazards, is_sealed};
 pub use self::quota::QUOTA_PERCENT_MAX;
-pub use self::store_record::Changes;
+pub use self::store_record::{Changes, non_default_settings};
 pub use scenario::fault::FaultStep;
 pub use scenario::testbed::Engine;
 
@@ -343,7 +343,8 @@ fn begin_record(
     scenario.demands.record(&mut manifest);
     let is_external = is_external(place) || scenario.is_drill();
     store_record::begin(scenario, is_external, &mut manifest);
-    store_record::add_settings(scenario, &options.node_arguments, is_external, &mut manifest);
+    manifest.configuration["cluster"]["store"]["settings"] =
+        non_default_settings(scenario, &options.node_arguments, is_external).into();
     folder.write_manifest(&manifest)?;
     store_scenario(&folder, scenario, options)?;
     if let Some(place) = place {

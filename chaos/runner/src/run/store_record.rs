@@ -40,13 +40,9 @@ pub(super) fn begin(scenario: &Scenario, is_external: bool, manifest: &mut Manif
     });
 }
 
-/// Records the settings that are not the defaults of the store's maker. `arguments` are those that the user has added for each node.
-pub(super) fn add_settings(
-    scenario: &Scenario,
-    arguments: &[String],
-    is_external: bool,
-    manifest: &mut Manifest,
-) {
+/// The settings that are not the defaults of the store's maker, without secrets. `arguments` are those that the user has added for each
+/// node.
+pub fn non_default_settings(scenario: &Scenario, arguments: &[String], is_external: bool) -> Vec<String> {
     let given = scenario.cluster.shown_settings();
     // The store file has not started the nodes of an external cluster.
     let mut settings = match scenario.cluster.target.file().filter(|_| !is_external) {
@@ -54,7 +50,7 @@ pub(super) fn add_settings(
         None => given.iter().map(|(name, value)| format!("{name}={value}")).collect(),
     };
     settings.extend((!arguments.is_empty()).then(|| edges::secrets::mask_options(arguments).join(" ")));
-    manifest.configuration["cluster"]["store"]["settings"] = json!(settings);
+    settings
 }
 
 /// Installs the store of a user's file on the hosts, if there are any. Records the version of the store where the nodes run.

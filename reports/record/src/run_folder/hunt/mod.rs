@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 
 pub use self::counts::{CrashPointCount, HuntCounts, HuntTimes, SituationCount};
 pub use self::shard::{MergedShard, Shard, ShardState};
-use super::RecordError;
 use super::folder::{read_document, write_document};
+use super::{Label, RecordError};
 use crate::{Nanos, Outcome};
 
 /// File name in the directory of a hunt.
@@ -49,6 +49,9 @@ pub struct Hunt {
     pub shards: Vec<MergedShard>,
     /// The store, with its version once a run has reported it.
     pub store: String,
+    /// Those that are not the defaults of the store's maker, before each run draws its own. `None` before release 1.1.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settings: Option<Vec<String>>,
     /// `process` or `sim`.
     pub engine: String,
     /// The evidence level of the runs: `history`, `service` or `all`.
@@ -279,6 +282,7 @@ impl Default for Hunt {
             shard: None,
             shards: Vec::new(),
             store: String::new(),
+            settings: None,
             engine: String::new(),
             evidence: String::new(),
             generator: 0,
@@ -342,6 +346,16 @@ impl Hunt {
     /// Whether a run has reported another version of the store than `store`, which is a name that may be followed by a version.
     pub fn has_other_version_than(&self, store: &str) -> bool {
         self.store != store && self.store.contains(' ') && store.contains(' ')
+    }
+
+    /// What the hunt has tested, in the words of its runs. Each of them has its own number of nodes.
+    pub fn label(&self) -> Label {
+        // An older hunt has only the settings of the user.
+        let given = || Vec::from_iter(self.options.get("--with").filter(|with| !with.is_empty()).cloned());
+        Label {
+            store: self.store.clone() + if self.engine == "sim" { ", simulated" } else { "" },
+            settings: self.settings.clone().unwrap_or_else(given),
+        }
     }
 
     /// The name of the store, without its version.
