@@ -241,6 +241,7 @@ mod tests {
             command: Vec::new(),
             took: Duration::from_secs(1),
             verdict: &verdict,
+            measured: None,
             plan: plan.iter().map(ToString::to_string).collect(),
             faults,
         });
