@@ -54,7 +54,6 @@ impl Several {
     /// The results in a format that can hold them.
     pub(super) fn export(&self, directory: &Path, format: &dyn Format) -> Result<Vec<u8>, CommandError> {
         let text = match (self, format.name(), self.columns()) {
-            (Several::Columns(_), "junit", _) => return Err(self.refusal(directory, format)),
             _ if let Some(writer) = Writer::of(format) => {
                 writer.text(&self.document(directory, Place::Nowhere))?
             }
@@ -77,7 +76,7 @@ impl Several {
 
     fn refusal(&self, directory: &Path, format: &dyn Format) -> CommandError {
         let (runs, own) = if self.columns().is_some() {
-            (directory.to_owned(), "csv")
+            (directory.to_owned(), "csv, junit")
         } else {
             (directory.join("runs"), "junit")
         };

@@ -5,7 +5,7 @@ use std::time::Duration;
 use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
 use record::{Ending, EndingKind, Nanos, Outcome};
 
-use super::{Document, Fact, text};
+use super::{Document, Fact, Tone, text};
 
 /// The XML could not be written.
 #[derive(Debug, thiserror::Error)]
@@ -79,11 +79,29 @@ impl Case {
 }
 
 impl Document {
-    /// The tests of the document.
+    /// The headline as a test, so that no result is an empty report.
+    fn only_test(&self) -> Cases {
+        let (kind, outcome) = match self.headline.tone {
+            Tone::Good | Tone::Neutral => (EndingKind::Valid, Outcome::Pass),
+            Tone::Allowed | Tone::Warning => (EndingKind::Inconclusive, Outcome::Inconclusive),
+            Tone::Bad => (EndingKind::Failures, Outcome::Violation),
+        };
+        let kind =
+            EndingKind::ALL.iter().copied().find(|one| one.word() == self.headline.word).unwrap_or(kind);
+        let outcome = if kind == EndingKind::Error { Outcome::Error } else { outcome };
+        let ending = Ending::new(kind, self.headline.to_string(), outcome.exit_code());
+        let facts = self.evidence.iter().chain(self.findings.iter().flat_map(|finding| &finding.facts));
+        let case = Case { facts: facts.cloned().collect(), ..Case::new(&self.title, "result", ending) };
+        let properties = Vec::from_iter(self.store.clone().map(|store| ("store", store)));
+        Cases { name: self.title.clone(), time: 0, properties, cases: vec![case] }
+    }
+
+    /// The tests of the document, or its headline if it has none.
     pub fn junit(&self) -> Result<String, NotWritten> {
         let mut report = Report::new(self.title.as_str());
         report.set_time(Duration::from_nanos(self.tests.iter().map(|cases| cases.time).sum()));
-        for cases in &self.tests {
+        let only = self.tests.is_empty().then(|| self.only_test());
+        for cases in self.tests.iter().chain(&only) {
             let mut suite = TestSuite::new(cases.name.as_str());
             suite.set_time(Duration::from_nanos(cases.time));
             suite.add_properties(cases.properties.iter().map(|(name, value)| (*name, value.as_str())));

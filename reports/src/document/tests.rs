@@ -115,3 +115,22 @@ fn a_page_shows_no_backticks_in_headings_figures_and_lists() {
         assert!(page.contains(&format!("<code>{name}</code>")), "{name}");
     }
 }
+
+#[test]
+fn a_result_without_tests_is_one_test() {
+    for (tone, word, status) in [
+        (Tone::Neutral, "Measured", None),
+        (Tone::Neutral, "Interrupted", Some("<skipped")),
+        (Tone::Warning, "Incomplete", Some("<skipped")),
+        (Tone::Warning, "Error", Some("<error")),
+        (Tone::Bad, "Liveness violation", Some("<failure")),
+    ] {
+        let xml = Document::new("sweep", Headline::new(tone, word, "why")).junit().unwrap();
+        assert_eq!(xml.matches("<testcase ").count(), 1, "{xml}");
+        assert_eq!(
+            ["<skipped", "<error", "<failure"].into_iter().find(|tag| xml.contains(tag)),
+            status,
+            "{xml}"
+        );
+    }
+}
