@@ -77,6 +77,29 @@ fn an_index_links_to_the_pages_that_it_finds() {
 }
 
 #[test]
+fn an_index_has_the_store_and_the_result_of_any_page() {
+    use reports::document::{Document, Headline, Tone};
+
+    let folder = tempfile::tempdir().unwrap();
+    let mut gate = Document::new("gate", Headline::new(Tone::Bad, "Worse", "it is slower"));
+    gate.store = Some("<a> & b".to_owned());
+    let comparison = Document::new("c vs. d", Headline::new(Tone::Good, "Improved", "it is faster"));
+    for (file, text) in
+        [("gate.json", String::new()), ("results.html", gate.page()), ("comparison.html", comparison.page())]
+    {
+        fs::write(folder.path().join(file), text).unwrap();
+    }
+    output_of(folder.path(), "index .");
+    let page = fs::read_to_string(folder.path().join("index.html")).unwrap();
+    for (subject, badge, word) in
+        [(">&lt;a&gt; &amp; b<", "badge bad", " Worse<"), (">c vs. d<", "badge good", " Improved<")]
+    {
+        let row = page.split("</tr>").find(|row| row.contains(subject)).expect(subject);
+        assert!(row.contains(badge) && row.contains(word), "{row}");
+    }
+}
+
+#[test]
 fn an_index_finds_a_comparison_by_any_name_and_no_other_page() {
     let folder = two_sides(false);
     let read = |file: &str| fs::read_to_string(folder.path().join(file)).unwrap();

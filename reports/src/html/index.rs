@@ -1,16 +1,16 @@
 //! The index page: all runs, trends by scenario and store, and benchmarks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use maud::{Html, html};
 use record::{Label, RunKind, format};
 
 use super::axis::px;
-use super::document::{badge, class, section};
+use super::document::{class, section};
 use super::shell;
-use crate::document::{Cell, Column, Fact, Row, Section, Table};
-use crate::index::{Benchmark, COMPARISON, Index, IndexedHunt, IndexedRun, mutants};
+use crate::document::{Cell, Column, Fact, Row, Section, Table, Tone};
+use crate::index::{Benchmark, Index, IndexedHunt, IndexedRun, mutants};
 use crate::row;
 use crate::view::hunt as view;
 
@@ -69,25 +69,17 @@ fn hunts(hunts: &[IndexedHunt]) -> Section {
 }
 
 fn pages(index: &Index) -> Section {
-    let rows = index.pages.iter().map(|(page, kind)| {
-        // A comparison is not about the runs beside it.
-        let folder = page.parent().filter(|_| *kind != COMPARISON);
-        let runs =
-            index.runs.iter().filter(|run| folder.is_some_and(|folder| run.folder.starts_with(folder)));
-        let runs = Vec::from_iter(runs);
-        let stores =
-            BTreeSet::from_iter(runs.iter().filter_map(|run| Some(run.label.as_ref()?.store.as_str())));
-        let tones = BTreeMap::from_iter(runs.iter().map(|run| (run.word.as_str(), run.tone)));
-        let counted = |word: &str| result_counts(runs.iter().copied().filter(|run| run.word == word));
-        let badges = html! { @for (word, tone) in tones { (badge(tone, &counted(word))) " " } };
+    let tones = [Tone::Good, Tone::Allowed, Tone::Warning, Tone::Bad, Tone::Neutral];
+    let rows = index.pages.iter().map(|page| {
+        let tone = tones.into_iter().find(|tone| class(*tone) == page.class);
         row![
-            Cell::from(page.display().to_string()).link(Some(format::relative_url(page))),
-            *kind,
-            Vec::from_iter(stores).join("; "),
-            Cell::default().drawn(badges),
+            Cell::from(page.path.display().to_string()).link(Some(format::relative_url(&page.path))),
+            page.kind,
+            &page.subject,
+            tone.map_or_else(Cell::default, |tone| Cell::badge(tone, &page.word)),
         ]
     });
-    let columns = ["page", "kind", "stores", "results of the runs"].map(Column::text);
+    let columns = ["page", "kind", "about", "result"].map(Column::text);
     Section::new("pages", "Pages about several runs").table(Table::new(columns, rows))
 }
 

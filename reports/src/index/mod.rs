@@ -29,7 +29,7 @@ pub(crate) const INDEX_PAGE: &str = "index.html";
 /// The default name of the page of a comparison.
 pub(crate) const COMPARISON_PAGE: &str = "comparison.html";
 /// The kind of a page that compares runs, as the index names it.
-pub(crate) const COMPARISON: &str = "Comparison";
+const COMPARISON: &str = "Comparison";
 /// How the documents of comparisons name their kind: that of two sides, and that of columns.
 pub(crate) const OF_TWO_SIDES: &str = "comparison";
 pub(crate) const OF_COLUMNS: &str = "measured by Whitewater, as the clients saw it";
@@ -98,8 +98,8 @@ fn folders_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
 pub struct Index {
     /// The runs, newest first.
     pub runs: Vec<IndexedRun>,
-    /// The pages about several runs, relative to the index and sorted, each with its kind.
-    pub(crate) pages: Vec<(PathBuf, &'static str)>,
+    /// The pages about several runs, relative to the index and sorted.
+    pub(crate) pages: Vec<IndexedPage>,
     /// Benchmarks, by name.
     pub benchmarks: Vec<Benchmark>,
     /// Criterion's own report, relative to the index.
@@ -108,6 +108,36 @@ pub struct Index {
     pub mutants: Option<MutantScore>,
     /// What could not be read and was skipped, one sentence each.
     pub notes: Vec<String>,
+}
+
+/// What the header and the banner of a page say. One writer makes them for results of all kinds.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct IndexedPage {
+    pub(crate) path: PathBuf,
+    pub(crate) kind: &'static str,
+    /// The store, or else the title, which then names the stores.
+    pub(crate) subject: String,
+    /// The result in a word, and the class of its tone. Empty if the page has none.
+    pub(crate) word: String,
+    pub(crate) class: String,
+}
+
+impl IndexedPage {
+    fn read(root: &Path, path: PathBuf, kind: &'static str) -> IndexedPage {
+        let head = head_of(&root.join(&path));
+        let after = |start: &str| {
+            let text = head.split_once(start)?.1.split(['<', '"']).next()?.trim_end();
+            let entities = [("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&#39;", "'"), ("&amp;", "&")];
+            Some(entities.iter().fold(text.to_owned(), |text, (entity, plain)| text.replace(entity, plain)))
+        };
+        IndexedPage {
+            path,
+            kind,
+            subject: after("<span class=\"store\">on ").or_else(|| after("<h1>")).unwrap_or_default(),
+            word: after("<h2 class=\"word\">").unwrap_or_default(),
+            class: after("<section class=\"banner ").unwrap_or_default(),
+        }
+    }
 }
 
 /// Key numbers of one run.
@@ -160,10 +190,10 @@ impl Index {
         let relative = folder.strip_prefix(root).unwrap_or(folder);
         let has = |file: &str| folder.join(file).is_file();
         let pages = wholes_in(folder).filter(|(_, page)| *page != HUNT_PAGE);
-        self.pages.extend(pages.map(|(kind, page)| (relative.join(page), kind)));
+        let pages = pages.map(|(kind, page)| (relative.join(page), kind));
         let comparisons = comparisons_in(folder).into_iter();
-        self.pages
-            .extend(comparisons.filter_map(|page| Some((relative.join(page.file_name()?), COMPARISON))));
+        let comparisons = comparisons.filter_map(|page| Some((relative.join(page.file_name()?), COMPARISON)));
+        self.pages.extend(pages.chain(comparisons).map(|(page, kind)| IndexedPage::read(root, page, kind)));
         if has(MANIFEST_FILE) {
             match IndexedRun::read(root, folder) {
                 Ok(run) => self.runs.push(run),
