@@ -16,6 +16,18 @@ fn comparisons_and_indexes_match_their_golden_files() {
 }
 
 #[test]
+fn a_broken_comparison_begins_with_what_the_check_has_found() {
+    let folder = two_sides(false);
+    changed(&folder.path().join("b1"), "verdict.json", |verdict| {
+        verdict["checks"][0]["status"] = "violation".into();
+        verdict["checks"][0]["detail"] = "a read went back in time".into();
+    });
+    output_of(folder.path(), "compare a1 b1 --out page.html");
+    let page = fs::read_to_string(folder.path().join("page.html")).unwrap();
+    assert!(page.split_once("aria-label=\"Findings\"").unwrap().0.contains("a read went back in time"));
+}
+
+#[test]
 fn a_comparison_shows_each_fault_and_no_median_over_unlike_ones() {
     let folder = two_sides(false);
     for run in ["a1", "a2"] {

@@ -1,6 +1,7 @@
 //! The document of a comparison of two sets of runs. Runs with different conditions get an explanation and no numbers.
 
 use record::format::{self, count, quantity, ratio};
+use record::{CheckStatus, REPORT_FILE};
 
 use super::Sides;
 use super::findings::{Finding, FindingKind};
@@ -56,6 +57,7 @@ impl Compared<'_> {
             Vec::from_iter(broken.into_iter().chain(findings).chain(undecided).chain([self.performance()]));
         all.sort_by_key(|headline| headline.tone != Tone::Bad);
         let mut document = Document::new(columns.title(), all.remove(0));
+        document.answer = failed_checks(&checks, &sides.new, place);
         document.kind.push(crate::index::OF_TWO_SIDES.to_owned());
         for ((side, runs), column) in
             [("base", &sides.base), ("new", &sides.new)].into_iter().zip(&columns.columns)
@@ -226,6 +228,26 @@ fn metrics(comparison: &Comparison, noise: f64) -> Section {
         (base, new) => format!("Medians of {base} and {}", count(new, "run")),
     };
     Section::new("metrics", title).table(table.styled("data metrics")).at(Depth::Page).remarks([method])
+}
+
+/// Each check that has failed on the new side, in the words of the first run in which it has.
+fn failed_checks(all: &[CheckComparison], new: &[RecordedRun], place: Place<'_>) -> Section {
+    let failures = [CheckStatus::Violation, CheckStatus::Liveness, CheckStatus::NotPromised];
+    let rows = all.iter().filter_map(|compared| {
+        new.iter().find_map(|run| {
+            let mut checks = run.run.verdict.as_ref()?.checks.iter();
+            let check =
+                checks.find(|check| check.name == compared.name && failures.contains(&check.status))?;
+            let page = place.link(&run.folder.origin().join(REPORT_FILE));
+            Some(row![
+                &check.name,
+                check.detail.lines().next().unwrap_or_default(),
+                Cell::from(&run.label).link(page)
+            ])
+        })
+    });
+    let table = Table::new(["failed check", "finding", "in run"].map(Column::text), rows);
+    Section::new("failed", "").at(Depth::Full).table(table)
 }
 
 fn check_table(all: &[CheckComparison]) -> Section {

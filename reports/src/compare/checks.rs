@@ -53,14 +53,9 @@ pub fn found_in_new(checks: &[CheckComparison], count: fn(&Tally) -> u64) -> Str
             (runs, count) => format!("{count} of {runs} in the base"),
         };
         let now = format!("{} of {}", count(&check.new), format::plural(check.new.runs(), "run"));
-        format!("{} in {now} ({before})", readable(&check.name))
+        format!("{} in {now} ({before})", check.name)
     });
     texts.collect::<Vec<_>>().join(", ")
-}
-
-/// The name of a check in words.
-fn readable(check: &str) -> String {
-    check.replace('_', " ")
 }
 
 /// The [`checks`] without those in which both sides have an anomaly that the manual allows, and the new side has nothing worse.

@@ -8,7 +8,6 @@ use crate::document::{
 };
 use crate::row;
 use crate::side_by_side::{self as runs, Estimate, Figures, INTERVALS, SideBySide, answers, offered};
-use crate::view::ExplainCommand;
 use crate::view::cost::{LEGEND, LOST_WRITES, MEASURES};
 
 impl SideBySide {
@@ -92,7 +91,7 @@ fn findings(column: &runs::Column, place: Place<'_>) -> Vec<Finding> {
                 .into_iter()
                 .map(|fact| fact.at(Depth::Full)),
         );
-        facts.extend(ExplainCommand::new(same.outcome, false, []).map(|command| Fact::code("help", command)));
+        facts.extend(run.help.as_ref().map(|command| Fact::code("help", command)));
         Finding { headline: same.headline.clone(), facts, is_folded: false }
     }))
 }
@@ -127,15 +126,14 @@ fn stores(figures: &Figures<'_>, place: Place<'_>) -> Table {
                 .aside(format!("({same})"))
                 .link(place.link(&same.first.page()))
         });
-        row![&column.name, figure(speed.peak, place), gravest, promises, column.label.settings.join(", ")]
+        row![&column.name, figure(speed.peak, place), promises, gravest, column.label.settings.join(", ")]
     });
-    let (promises, settings) = (Column::text("promises").at(Depth::Full), Column::text("settings"));
     let columns = [
         Column::text("store"),
         Column::text("highest throughput"),
-        Column::text("its promises"),
-        promises,
-        settings,
+        Column::text("promises").at(Depth::Full),
+        Column::text("verdict"),
+        Column::text("settings"),
     ];
     Table::new(columns, rows).grouped()
 }

@@ -12,7 +12,7 @@ use record::{
 use super::{Bench, BenchColumn};
 use crate::compare::trial::{FAILED_SHARE_MAX, all_operations};
 use crate::document::{Headline, Tone};
-use crate::view::{self, JudgedRun, repeats};
+use crate::view::{self, ExplainCommand, JudgedRun, repeats};
 
 /// How deep below a directory its runs may be: a benchmark's sweep has them in `sweep/ROUND/PROBE`.
 const DEPTH_MAX: usize = 3;
@@ -40,6 +40,8 @@ pub(crate) struct Measured {
     pub(crate) conditions: Run,
     /// Set for a run of `chaos`.
     pub(crate) verdict: Option<(Outcome, Headline)>,
+    /// The command that its own page has.
+    pub(crate) help: Option<ExplainCommand>,
     /// The kinds of its faults that took effect.
     pub(super) tried_kinds: Vec<String>,
     /// Set for a run of `loadgen` that has measured its store.
@@ -239,7 +241,8 @@ impl Measured {
     pub(super) fn of(folder: &RunFolder, run: &Run) -> Measured {
         Measured::new(
             folder.origin(),
-            &JudgedRun::of(run).with_costs(folder.read_costs().unwrap_or_default()),
+            &JudgedRun::new(run, folder.read_anomalies().unwrap_or_default())
+                .with_costs(folder.read_costs().unwrap_or_default()),
         )
     }
 
@@ -250,6 +253,7 @@ impl Measured {
             folder: folder.to_owned(),
             conditions: Run { manifest: run.manifest.clone(), load, ..Run::default() },
             verdict: run.verdict.as_ref().map(|verdict| (verdict.outcome, view::headline(run))),
+            help: judged.explain_command(judged.leading_finding().0.as_ref()),
             tried_kinds: view::tried_kinds(run).into_iter().map(str::to_owned).collect(),
             probe: None,
             costs: Vec::new(),

@@ -295,3 +295,14 @@ fn a_failed_suite_begins_with_its_finding_and_has_no_empty_row() {
     assert!(order.map(|part| page.find(part).expect(part)).is_sorted(), "{page}");
     assert!(Figures::of(&all).faults.is_empty());
 }
+
+#[test]
+fn a_finding_is_explained_by_its_check() {
+    let late = faulted("a", &[(1, 0)], |run| {
+        let check = json!({ "name": "recovers_within", "status": "liveness", "detail": "late" });
+        let checks = vec![serde_json::from_value::<Check>(check).unwrap()];
+        run.verdict = Some(Verdict { outcome: Outcome::Liveness, reason: "late".into(), checks });
+    });
+    let told = side_by_side([vec![late]]).document(Place::Nowhere).text(Depth::Full, ColorMode::Never);
+    assert!(told.contains("chaos explain recovers_within"), "{told}");
+}
