@@ -39,6 +39,7 @@ pub use hunt::{RUNS_LISTED_MAX, UNDECIDED_KEPT_MAX, differences, is_decided};
 pub use manual::Manual;
 pub use record::{self, statistic};
 pub use results::hunt::hunt_document;
+pub use results::probes::{Capacity, ProbeVerdict, Probes, Unknown};
 pub use results::run::FAULT_FAMILIES;
 pub use results::suite::SuiteResults;
 pub use side_by_side::{BENCH_FILE, Bench, BenchColumn, GATE_FILE, RESULTS_PAGE, SideBySide};

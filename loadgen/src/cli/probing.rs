@@ -2,16 +2,16 @@
 
 use std::fs;
 use std::future::Future;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
 use engine::run::{self, LoadConfig, LoadError};
 use engine::workload::Workload;
-use record::{EndingKind, Label, RunFolder, ThresholdUnit, drawn_seed, unix_time_ms};
-use reports::ColorMode;
-use reports::document::{Depth, Document, Headline, Section, Tone};
-use serde_json::json;
+use record::{Label, OutputFile, RunFolder, ThresholdUnit, drawn_seed, unix_time_ms};
+use reports::document::{Depth, Fact, Place, Section};
+use reports::{ColorMode, Probes, RESULTS_PAGE, SideBySide};
+use serde_json::{Value, json};
 use tokio::runtime::Builder;
 
 use super::args::{TargetArgs, WorkArgs, check_limit};
@@ -20,7 +20,7 @@ use super::probe_records::{ProbeRecords, RecordedProber};
 use super::tally::Tally;
 use super::{CommandError, ENVIRONMENT, INVALID, session, summary, units};
 use crate::preflight::Work;
-use crate::search::{Limits, LoadProber, ProbeRecord, ProbeVerdict, Purpose, SLICE, Step};
+use crate::search::{Limits, LoadProber, ProbeRecord, Purpose, SLICE, Step};
 use crate::session::Session;
 use crate::threshold::{Metric, PlanCheck, Threshold, quantity};
 
@@ -163,9 +163,9 @@ impl ProbeArgs {
 /// A completed search or sweep.
 pub(super) struct Probed<T> {
     pub(super) result: T,
-    pub(super) seed: u64,
+    seed: u64,
     /// The successes and errors of all probes.
-    pub(super) tally: Tally,
+    tally: Tally,
     store: Option<Label>,
     command: &'static str,
     records: Option<ProbeRecords>,
@@ -210,29 +210,49 @@ impl Probing {
 }
 
 impl<T> Probed<T> {
-    /// Writes the result to the record, if there is one. Returns the exit code: `code`, unless that is 0 and no operation has
+    /// Completes the result, records and prints it. Returns the exit code: `code`, unless that is 0 and no operation has
     /// succeeded, the record is incomplete or the cluster still runs.
-    pub(super) fn record(&self, document: &str, code: u8) -> u8 {
-        let code = match self.tally.exit_code(&format!("the {}", self.command), code) {
+    pub(super) fn finish(&self, args: &ProbeArgs, mut result: Value, code: u8) -> Result<u8, CommandError> {
+        let subject = format!("the {}", self.command);
+        let code = match self.tally.exit_code(&subject, code) {
             0 if self.left_cluster => ENVIRONMENT,
             code => code,
         };
-        match &self.records {
-            Some(records) => records.finish(&result_file(self.command), document, code),
-            None => code,
+        result["seed"] = json!(self.seed);
+        result["store"] = json!(self.store.as_ref().map(Label::to_string));
+        result["errors"] = json!(self.tally.errors.texts());
+        if let Some(failure) = self.tally.failure(&subject).filter(|_| code == INVALID) {
+            result["failure"] = failure.into();
         }
+        let text = format!("{result:#}\n");
+        let records = self.records.as_ref();
+        let code = records.map_or(code, |records| records.finish(&result_file(self.command), &text, code));
+        let probes: Probes = serde_json::from_value(result).map_err(CommandError::environment)?;
+        let page = args.out.as_deref().and_then(|record| write_page(&probes, record));
+        if args.json {
+            edges::streams::print_wrapped(text);
+        } else {
+            let mut document = probes.document(None, Place::Nowhere);
+            document.add(Section::default().facts(page.map(|page| Fact::code("page", page.display()))));
+            edges::streams::print_coloured(document.text(Depth::Full, ColorMode::Auto));
+        }
+        Ok(code)
     }
+}
 
-    /// Prints the result of a command that ends with `code`. If no operation has succeeded, the headline says that instead.
-    pub(super) fn print(&self, code: u8, headline: Headline, section: Section) {
-        let failure = self.tally.failure(&format!("the {}", self.command)).filter(|_| code == INVALID);
-        let failure = failure.map(|reason| Headline::new(Tone::Bad, EndingKind::Failures.word(), reason));
-        let mut document = Document::new(self.command, failure.unwrap_or(headline));
-        document.store = self.store.as_ref().map(Label::to_string);
-        document.statements = self.tally.errors.lines();
-        document.add(section);
-        edges::streams::print_coloured(document.text(Depth::Full, ColorMode::Auto));
-    }
+/// Returns the path of the page. The record stands without it.
+fn write_page(probes: &Probes, record: &Path) -> Option<PathBuf> {
+    let page = record.join(RESULTS_PAGE);
+    let written = SideBySide::read(&[record.to_owned()]).and_then(|runs| {
+        runs.render_runs()?;
+        let text = probes.document(Some((record, &runs)), Place::File(&page)).page();
+        OutputFile::write(&page, text.as_bytes()).map_err(record::io_error("write", &page))
+    });
+    written
+        .inspect_err(|error| edges::say!("warning: the record has no page: {}", record::with_causes(error)))
+        .ok()?;
+    reports::index::link_back(record);
+    Some(page)
 }
 
 fn result_file(command: &str) -> String {
@@ -271,13 +291,13 @@ pub(super) fn fraction(text: &str) -> Result<f64, String> {
 }
 
 /// The result of a probe in one line.
-pub(super) fn probe_line(record: &ProbeRecord) -> String {
+fn probe_line(record: &ProbeRecord) -> String {
     let time = |value: Option<u64>| format_nanos(value.map(|value| value as f64));
     let mut line = format!(
         "{:.0}/s achieved, {}, {}",
         record.achieved_rate,
         summary::headline(&record.latency, time),
-        verdict_name(record.verdict, record.objectives.is_empty())
+        record.verdict.name(record.objectives.is_empty())
     );
     if let Some(reason) = record.reasons.first() {
         line += &format!(": {reason}");
@@ -285,7 +305,7 @@ pub(super) fn probe_line(record: &ProbeRecord) -> String {
     line
 }
 
-pub(super) fn format_nanos(value: Option<f64>) -> String {
+fn format_nanos(value: Option<f64>) -> String {
     value.map_or_else(|| "n/a".into(), |value| quantity(value, ThresholdUnit::Nanoseconds))
 }
 
@@ -294,19 +314,6 @@ pub(super) fn format_rate(rate: f64) -> String {
     let digits = (3.0 - rate.max(1e-6).log10().floor()).clamp(0.0, 9.0) as usize;
     let text = format!("{rate:.digits$}");
     if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.').to_owned() } else { text }
-}
-
-/// Without an objective, a probe only shows whether the store kept up.
-pub(super) fn verdict_name(verdict: ProbeVerdict, without_objective: bool) -> &'static str {
-    match verdict {
-        ProbeVerdict::Passed if without_objective => "kept up",
-        ProbeVerdict::Failed if without_objective => "did not keep up",
-        ProbeVerdict::Passed => "passed",
-        ProbeVerdict::Failed => "failed",
-        ProbeVerdict::Marginal => "undecided",
-        ProbeVerdict::TooThin => "too thin",
-        ProbeVerdict::GeneratorBound => "generator-bound",
-    }
 }
 
 pub(super) fn purpose_name(purpose: Purpose) -> &'static str {
@@ -360,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn rates_have_four_digits_and_verdicts_match_the_objective() {
+    fn rates_have_four_digits() {
         for (rate, text) in [
             (632.455_532_033_675_9, "632.5"),
             (12_345.678, "12346"),
@@ -370,8 +377,6 @@ mod tests {
         ] {
             assert_eq!(format_rate(rate), text);
         }
-        assert_eq!(verdict_name(ProbeVerdict::Passed, true), "kept up");
-        assert_eq!(verdict_name(ProbeVerdict::Passed, false), "passed");
     }
 
     #[test]

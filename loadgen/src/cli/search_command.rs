@@ -7,13 +7,12 @@ use std::time::Duration;
 use clap::Args;
 use engine::run::stop_signal;
 use engine::schedule::Rate;
-use reports::document::{Fact, Headline, Section, Tone};
 use serde_json::json;
 
 use super::interrupt::first_interrupt;
-use super::probing::{ProbeArgs, block_on, fraction, objective, probe_line};
+use super::probing::{ProbeArgs, block_on, fraction, objective};
 use super::{CommandError, INTERRUPTED, INVALID, units};
-use crate::search::{Capacity, ProbeRecord, Purpose, SearchConfig, Unknown, search_until};
+use crate::search::{Capacity, SearchConfig, Unknown, search_until};
 use crate::threshold::Threshold;
 
 const EXAMPLES: &str = "\
@@ -99,25 +98,9 @@ pub(super) fn run(args: &SearchArgs) -> Result<u8, CommandError> {
         let result = search_until(&mut probing.prober, &config, watch, stop).await;
         probing.end("search", result, &measured).await
     })?;
-    let (result, seed) = (&probed.result, probed.seed);
     let objectives: Vec<String> = args.slo.iter().map(ToString::to_string).collect();
-    let document = format!(
-        "{:#}\n",
-        json!({"slo": objectives, "seed": seed, "search": result, "errors": probed.tally.errors.texts()})
-    );
-    let code = probed.record(&document, exit_code(&result.capacity));
-    if args.probes.json {
-        edges::streams::print_wrapped(document);
-        return Ok(code);
-    }
-    let reason = format!("{} within {}", capacity(&result.capacity), objectives.join(", "));
-    let sustained =
-        result.sustained.as_ref().map(|probe| format!("{}/s planned, {}", probe.rate, probe_line(probe)));
-    let mut facts = Fact::lines("sustained (90 %)", sustained);
-    facts.push(Fact::new("search", format!("{}, seed {seed}", probe_count(&result.probes, args.max_probes))));
-    let headline = Headline::new(if code == 0 { Tone::Good } else { Tone::Warning }, "Capacity", reason);
-    probed.print(code, headline, Section::default().facts(facts).notes(result.notes.clone()));
-    Ok(code)
+    let result = json!({"slo": objectives, "max_probes": args.max_probes, "search": probed.result});
+    probed.finish(&args.probes, result, exit_code(&probed.result.capacity))
 }
 
 fn exit_code(capacity: &Capacity) -> u8 {
@@ -130,53 +113,4 @@ fn exit_code(capacity: &Capacity) -> u8 {
         Capacity::Exactly { .. } | Capacity::Between { .. } | Capacity::AtLeast { .. } => 0,
         Capacity::Below { .. } | Capacity::Unknown { .. } => INVALID,
     }
-}
-
-/// The number of probes by purpose.
-fn probe_count(probes: &[ProbeRecord], probes_max: u64) -> String {
-    let count = |purpose| probes.iter().filter(|probe| probe.purpose == purpose).count();
-    let (recovery_checks, last) = (count(Purpose::Recovery), count(Purpose::Sustained));
-    let mut text = format!(
-        "{} (of at most {probes_max})",
-        record::format::count(probes.len() - recovery_checks - last, "probe")
-    );
-    if recovery_checks > 0 {
-        text += &format!(", {}", record::format::count(recovery_checks, "recovery check"));
-    }
-    if last > 0 {
-        text += ", and one at 90 % of the result";
-    }
-    text
-}
-
-fn capacity(capacity: &Capacity) -> String {
-    let why = |because: &Unknown| match because {
-        Unknown::GeneratorBound => "generator-bound",
-        Unknown::RateMax => "--max-rate reached",
-        Unknown::ProbesUsed => "--max-probes reached",
-        Unknown::TooThin => "too few operations, see below",
-        Unknown::Undecided => "undecided, see below",
-        Unknown::Interrupted => "interrupted",
-    };
-    match capacity {
-        Capacity::Exactly { rate, fails_at } => format!("= {rate}/s (fails at {fails_at}/s)"),
-        Capacity::Between { rate, fails_at } => {
-            format!("from {rate}/s to {fails_at}/s (not tried or undecided between them, see below)")
-        }
-        Capacity::AtLeast { rate, because } => format!(">= {rate}/s ({})", why(because)),
-        Capacity::Below { rate } => format!("< {rate}/s: no rate passed"),
-        Capacity::Unknown { because } => format!("unknown ({})", why(because)),
-    }
-}
-
-#[cfg(test)]
-#[test]
-fn only_a_confirmed_limit_is_an_equality() {
-    let range = Capacity::Between { rate: 1500.0, fails_at: 1700.0 };
-    assert!(capacity(&range).starts_with("from 1500/s to 1700/s (not tried or undecided"));
-    let exactly = Capacity::Exactly { rate: 1500.0, fails_at: 1560.0 };
-    assert_eq!(capacity(&exactly), "= 1500/s (fails at 1560/s)");
-    let bound = Capacity::AtLeast { rate: 1500.0, because: Unknown::GeneratorBound };
-    assert_eq!(capacity(&bound), ">= 1500/s (generator-bound)");
-    assert_eq!(capacity(&Capacity::Below { rate: 20.0 }), "< 20/s: no rate passed");
 }

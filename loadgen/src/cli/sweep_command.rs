@@ -1,25 +1,19 @@
 //! `loadgen sweep`: measures latency at several rates.
 
-use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
 use engine::run::stop_signal;
-use record::OutputFile;
 use record::statistic::{self, Output};
-use reports::document::{Cell, Column, Fact, Headline, Place, Row, Section, Table, Tone};
-use reports::{RESULTS_PAGE, SideBySide};
 use serde_json::{Value, json};
 
 use super::interrupt::first_interrupt;
-use super::probing::{ProbeArgs, block_on, format_nanos, format_rate, objective, verdict_name};
+use super::probing::{ProbeArgs, block_on, objective};
 use super::{CommandError, INTERRUPTED, units};
-use crate::search::{ProbeVerdict, RATES_MAX, Sweep, geometric, is_below_saturation, order, sweep_while};
+use crate::search::{RATES_MAX, Sweep, geometric, is_below_saturation, order, sweep_while};
 use crate::threshold::Threshold;
 
 const REPETITIONS_MAX: u64 = 1000;
-/// A knee lies between two other points.
-const KNEE_POINTS_MIN: usize = 3;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -78,39 +72,10 @@ pub(super) fn run(args: &SweepArgs) -> Result<u8, CommandError> {
         let result = swept.await;
         probing.end("sweep", result, &measured).await
     })?;
-    let (result, seed) = (&probed.result, probed.seed);
-    let document = json!({"seed": seed, "sweep": sweep_json(result), "errors": probed.tally.errors.texts()});
-    let document = format!("{document:#}\n");
-    let code = if result.interrupted { INTERRUPTED } else { 0 };
-    let code = probed.record(&document, code);
-    let page = args.probes.out.as_deref().and_then(write_page);
-    if args.probes.json {
-        edges::streams::print_wrapped(document);
-        return Ok(code);
-    }
+    let objectives: Vec<String> = args.slo.iter().map(ToString::to_string).collect();
     let order = if args.ascending { "ascending" } else { "shuffled" };
-    let probes =
-        format!("{} in {order} order, seed {seed}", record::format::count(result.probes.len(), "probe"));
-    let facts =
-        [Fact::new("sweep", probes)].into_iter().chain(page.map(|page| Fact::code("page", page.display())));
-    let section = Section::default().table(curve(result, limits.objectives.is_empty())).facts(facts);
-    probed.print(code, headline(result), section);
-    Ok(code)
-}
-
-/// Writes the page of a recorded sweep, and returns its path. The record stands without the page.
-fn write_page(record: &Path) -> Option<PathBuf> {
-    let page = record.join(RESULTS_PAGE);
-    let written = SideBySide::read(&[record.to_owned()]).and_then(|sweep| {
-        sweep.render_runs()?;
-        let text = sweep.document(Place::File(&page)).page();
-        OutputFile::write(&page, text.as_bytes()).map_err(record::io_error("write", &page))
-    });
-    written
-        .inspect_err(|error| edges::say!("warning: the sweep has no page: {}", record::with_causes(error)))
-        .ok()?;
-    reports::index::link_back(record);
-    Some(page)
+    let result = json!({"slo": objectives, "order": order, "sweep": sweep_json(&probed.result)});
+    probed.finish(&args.probes, result, if probed.result.interrupted { INTERRUPTED } else { 0 })
 }
 
 /// Each point has all percentiles that a summary in JSON has.
@@ -122,35 +87,6 @@ fn sweep_json(sweep: &Sweep) -> Value {
         }
     }
     document
-}
-
-fn curve(sweep: &Sweep, without_objective: bool) -> Table {
-    let percentiles = || statistic::percentiles_in(Output::Terminal);
-    let numbers = ["rate", "achieved"].into_iter().chain(percentiles().map(|(statistic, _)| statistic.label));
-    let rows = sweep.points.iter().map(|point| {
-        let rates = [point.rate, point.achieved_rate].map(|rate| format!("{rate:.1}"));
-        let latencies = percentiles().map(|(_, at)| format_nanos(sweep.latency(point.rate, at)));
-        let reason = point.reasons.first().map_or_else(String::new, |reason| format!(": {reason}"));
-        let verdict = Cell::from(format!("{}{reason}", verdict_name(point.verdict, without_objective)));
-        let verdict = verdict.aside(if sweep.knee == Some(point.rate) { "<- knee" } else { "" });
-        Row::from_iter(rates.into_iter().chain(latencies).map(Cell::from).chain([verdict]))
-    });
-    Table::new(numbers.map(Column::number).chain([Column::text("verdict")]), rows)
-}
-
-fn headline(sweep: &Sweep) -> Headline {
-    let points = sweep.points.iter();
-    let usable =
-        points.filter(|point| point.p99.is_some() && point.verdict != ProbeVerdict::GeneratorBound).count();
-    let reason = match sweep.knee {
-        Some(rate) => format!("the knee of the latency curve is at {}/s", format_rate(rate)),
-        None if sweep.interrupted => "no knee found before the interruption".into(),
-        None if usable < KNEE_POINTS_MIN => format!(
-            "no knee can be found: that needs {KNEE_POINTS_MIN} rates with a p99 that the load generator has not limited, and this sweep has {usable}"
-        ),
-        None => "no knee within these rates".into(),
-    };
-    Headline::new(Tone::Neutral, if sweep.interrupted { "Interrupted" } else { "Measured" }, reason)
 }
 
 fn rates(text: &str) -> Result<Rates, String> {

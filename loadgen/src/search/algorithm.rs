@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::capacity::{Capacity, Unknown};
 use super::config::SearchConfig;
 use super::probe::{ProbeRecord, ProbeVerdict, Prober, Purpose};
+use reports::{Capacity, Unknown};
 
 /// How often the highest passing rate is repeated; more than half of the runs must pass.
 pub(crate) const CONFIRMATIONS: usize = 3;

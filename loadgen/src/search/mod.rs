@@ -19,7 +19,6 @@
 //! probe results. Probes are run by a [`Prober`]; [`LoadProber`] is the one for real stores.
 
 mod algorithm;
-mod capacity;
 mod config;
 mod live;
 mod probe;
@@ -31,8 +30,8 @@ mod simulated;
 mod tests;
 
 pub(crate) use algorithm::{Step, search_until};
-pub(crate) use capacity::{Capacity, Unknown};
 pub(crate) use config::SearchConfig;
 pub(crate) use live::{LoadProber, SLICE};
-pub(crate) use probe::{Limits, Probe, ProbeRecord, ProbeVerdict, Prober, Purpose};
+pub(crate) use probe::{Limits, Probe, ProbeRecord, Prober, Purpose};
+pub(crate) use reports::{Capacity, Unknown};
 pub(crate) use sweep::{RATES_MAX, Sweep, geometric, is_below_saturation, order, sweep_while};

@@ -7,6 +7,7 @@ use std::time::Duration;
 use engine::window_medians;
 use record::statistics::theil_sen;
 use record::{Percentiles, ThresholdResult, ThresholdVerdict};
+pub(crate) use reports::ProbeVerdict;
 use serde::{Serialize, Serializer};
 
 use crate::threshold::{Aggregation, Evidence, MetricKind, Query, Sample, Threshold, evaluate};
@@ -61,21 +62,6 @@ pub(crate) struct Limits {
     pub objectives: Vec<Threshold>,
     /// Maximum share of failed operations.
     pub errors_max: f64,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum ProbeVerdict {
-    /// The store sustained the rate and met the objectives.
-    Passed,
-    /// The store did not sustain the rate, or missed an objective.
-    Failed,
-    /// Undecided: the limit of an objective lies within its confidence interval, and nothing else failed.
-    Marginal,
-    /// Inconclusive: there were too few operations for an objective, and nothing else failed.
-    TooThin,
-    /// Inconclusive: the generator was the limit.
-    GeneratorBound,
 }
 
 /// A verdict with its reasons.

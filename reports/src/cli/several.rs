@@ -1,4 +1,4 @@
-//! A directory of several runs: a hunt, a suite, a sweep or a benchmark.
+//! A directory of several runs: a hunt, a suite, a sweep, a search or a benchmark.
 
 use std::io;
 use std::path::Path;
@@ -8,13 +8,14 @@ use record::{HUNT_PAGE, Hunt, RecordError, Suite};
 use super::CommandError;
 use crate::document::{Document, Place};
 use crate::formats::{Format, FormatError, Writer};
-use crate::{RESULTS_PAGE, SideBySide, SuiteResults, hunt_document};
+use crate::{Probes, RESULTS_PAGE, SideBySide, SuiteResults, hunt_document};
 
 pub(crate) enum Several {
     Hunt(Box<Hunt>),
     /// Its index may have been copied without its runs.
     Suite(Suite, Option<SideBySide>),
-    Columns(SideBySide),
+    /// With the result of the sweep or search that has made the runs.
+    Columns(SideBySide, Option<Box<Probes>>),
 }
 
 impl Several {
@@ -26,14 +27,17 @@ impl Several {
         let columns = SideBySide::of_directory(directory);
         Ok(match if directory.is_dir() { Suite::read(directory)? } else { None } {
             Some(suite) => Some(Several::Suite(suite, columns.ok().flatten())),
-            None => columns?.map(Several::Columns),
+            None => match columns? {
+                Some(columns) => Some(Several::Columns(columns, Probes::read(directory)?.map(Box::new))),
+                None => None,
+            },
         })
     }
 
     pub(crate) fn columns(&self) -> Option<&SideBySide> {
         match self {
             Several::Hunt(_) | Several::Suite(_, None) => None,
-            Several::Suite(_, Some(columns)) | Several::Columns(columns) => Some(columns),
+            Several::Suite(_, Some(columns)) | Several::Columns(columns, _) => Some(columns),
         }
     }
 
@@ -47,7 +51,8 @@ impl Several {
             Several::Suite(suite, runs) => {
                 SuiteResults { suite, directory, runs: runs.as_ref() }.document(place)
             }
-            Several::Columns(columns) => columns.document(place),
+            Several::Columns(runs, Some(probes)) => probes.document(Some((directory, runs)), place),
+            Several::Columns(columns, None) => columns.document(place),
         }
     }
 
@@ -68,7 +73,7 @@ impl Several {
                     .map_err(|error| FormatError::from(io::Error::from(error)))?
                     + "\n"
             }
-            (Several::Columns(columns), "summary" | "json", _) => format!("{:#}\n", columns.json()),
+            (Several::Columns(columns, _), "summary" | "json", _) => format!("{:#}\n", columns.json()),
             _ => return Err(self.refusal(directory, format)),
         };
         Ok(text.into_bytes())

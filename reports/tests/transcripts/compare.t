@@ -82,7 +82,7 @@ An allowed anomaly is a regression only if the base lacks it.
 Inconclusive checks make performance inconclusive.
 
   $ cp -r $SIDES/* .; sed -i '/lost_writes/s/"pass"/"inconclusive"/' a3/verdict.json; reports compare b a --out page.html >printed 2>said && sed '/^$/,$d' said
-  INCONCLUSIVE  some checks of the new runs are inconclusive: lost writes in 1 of 6 runs (never in the base)
+  INCONCLUSIVE  some checks of the new runs are inconclusive: lost_writes in 1 of 6 runs (never in the base)
     base:   b/1 and 5 more runs
     new:    a/1 and 5 more runs
     improved: better: time to new leader, time to first write, longest write gap

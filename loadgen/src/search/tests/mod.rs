@@ -6,7 +6,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use super::algorithm::{BLIND_LOOKS_MAX, CONFIRMATIONS, RECOVERY_TRIES_MAX, SearchResult};
-use super::probe::{backlog_growth, judge};
+use super::probe::{ProbeVerdict, backlog_growth, judge};
 use super::simulated::{Server, mm1_limit};
 use super::*;
 
