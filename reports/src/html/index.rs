@@ -103,7 +103,7 @@ fn runs(runs: &[IndexedRun]) -> Section {
     let numbers = ["started", "seed", "ok/s", "p99", "without a write", "writes lost"].map(Column::number);
     let table = Table::new(texts.into_iter().chain(numbers), runs.iter().map(run_row));
     let legend = runs.iter().any(|run| run.cost.is_some()).then_some(
-        "Without a write, writes lost: the cost of the costliest fault of the run. A write that was lost does not end the time without a \
+        "Without a write, writes lost: the longest time of any fault, and the losses of all. A write that was lost does not end the time without a \
          write. ≥: it may be longer. –: not measured.",
     );
     Section::new("runs", "All runs, newest first").drawing(filter).table(table).remarks(legend)
