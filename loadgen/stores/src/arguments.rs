@@ -169,7 +169,7 @@ fn node_argument(arguments: &[OsString], at: usize) -> Option<(&str, usize)> {
 /// Whether a node gets this argument after a flag that takes a secret, as in `--node-arg=--requirepass --node-arg=word`.
 fn follows_secret_flag(arguments: &[OsString], at: usize) -> bool {
     let pair = node_argument(arguments, at).and_then(|(value, begins)| {
-        let (flag, _) = node_argument(arguments, begins.checked_sub(1)?)?;
+        let (flag, _) = (0..begins).rev().find_map(|before| node_argument(arguments, before))?;
         Some([flag, value].map(str::to_owned))
     });
     pair.is_some_and(|pair| mask_options(&pair)[1] == MASK)

@@ -48,7 +48,7 @@ pub(crate) fn index_page(index: &Index, all_hunts: &[IndexedHunt], name: &str) -
 }
 
 fn hunts(hunts: &[IndexedHunt]) -> Section {
-    let (texts, numbers) = (["hunt", "result", "started"], ["time", "runs", "finds", "situations"]);
+    let (texts, numbers) = (["hunt", "result", "started"], ["time", "runs", "findings", "situations"]);
     let columns = texts.map(Column::text).into_iter().chain(numbers.map(Column::number));
     let rows = hunts.iter().map(|IndexedHunt { page, hunt, .. }| {
         let headline = view::headline(hunt);

@@ -69,7 +69,13 @@ impl SideBySide {
                 reason + "; the notes say what was not measured",
             );
         }
-        Headline::new(Tone::Neutral, "Measured", reason)
+        let allowed = verdicts.iter().filter(|(_, same)| same.headline.tone == Tone::Allowed);
+        let allowed = String::from_iter(allowed.map(|(column, same)| format!("; {}: {same}", column.name)));
+        Headline::new(
+            if allowed.is_empty() { Tone::Neutral } else { Tone::Allowed },
+            "Measured",
+            reason + &allowed,
+        )
     }
 }
 

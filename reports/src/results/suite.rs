@@ -14,6 +14,8 @@ use crate::view::{ExplainCommand, repeats};
 
 /// A finding names so many of its further seeds.
 const SEEDS_MAX: usize = 10;
+/// JUnit has the proofs of so many runs of a scenario. It is written after each run, and each proof is read from its folder.
+const PROOFS_MAX: usize = 5;
 
 /// A suite, and what its runs add to its index.
 #[derive(Clone, Copy)]
@@ -168,7 +170,11 @@ impl SuiteResults<'_> {
         let details = run.findings.iter().map(|finding| finding.detail.as_str());
         let told = Vec::from_iter(details.chain([run.reason.as_str()])).join("\n");
         let mut facts = checks(run);
-        facts.extend(evidence_in(&self.directory.join(&run.folder), place, &told));
+        let failed =
+            self.suite.runs.iter().filter(|one| one.scenario == run.scenario && !ending(one).is_good());
+        if failed.take(PROOFS_MAX).any(|one| one.number == run.number) {
+            facts.extend(evidence_in(&self.directory.join(&run.folder), place, &told));
+        }
         facts.push(rerun(run));
         facts.extend(help(run));
         facts

@@ -132,6 +132,7 @@ fn the_options_of_the_load_are_recorded_without_secrets() {
         "--with=token=hunter2",
         "--node-arg",
         "--token",
+        "--warmup=1s",
         "--node-arg=hunter2",
     ];
     let shown = masked(options.map(str::to_owned).to_vec()).join(" ");

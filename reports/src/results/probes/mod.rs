@@ -150,9 +150,10 @@ impl Probes {
         }
         if let Some(capacity) = &found.capacity {
             let tone = match capacity {
-                Capacity::AtLeast { because: Unknown::Interrupted, .. }
-                | Capacity::Below { .. }
-                | Capacity::Unknown { .. } => Tone::Warning,
+                Capacity::AtLeast { because: Unknown::Interrupted, .. } | Capacity::Unknown { .. } => {
+                    Tone::Warning
+                }
+                Capacity::Below { .. } => Tone::Bad,
                 Capacity::Exactly { .. } | Capacity::Between { .. } | Capacity::AtLeast { .. } => Tone::Good,
             };
             let reason = format!("{} within {}", capacity::capacity(capacity), self.slo.join(", "));

@@ -47,14 +47,28 @@ impl Observed<'_> {
             Vec::from_iter(acked.iter().filter(|one| one.is_read_back).map(|one| one.write.acked));
         let written: HashMap<_, _> =
             acked.iter().map(|one| ((one.process, one.write.acked), one.content)).collect();
-        let mut reads: HashMap<&str, Vec<&Event>> = HashMap::new();
-        for read in self.events.iter().filter(|one| one.f == Function::Read && one.kind == EventKind::Ok) {
-            reads.entry(read.key.as_str()).or_default().push(read);
+        let acked_at: HashMap<_, _> = acked.iter().map(|one| (one.content, one.write.acked)).collect();
+        // For each key, its reads with their invocations.
+        let (mut invoked, mut reads) = (HashMap::new(), HashMap::<&str, Vec<(Nanos, &Event)>>::new());
+        for read in self.events.iter().filter(|one| one.f == Function::Read) {
+            if read.kind == EventKind::Invoke {
+                invoked.insert(read.process, read.time);
+            } else if let Some(at) = invoked.remove(&read.process).filter(|_| read.kind == EventKind::Ok) {
+                reads.entry(read.key.as_str()).or_default().push((at, read));
+            }
         }
         let missed_at = |loss: &Loss| {
             let (key, value) = (*written.get(&(loss.process, loss.write.acked))?)?;
-            let later = reads.get(key)?.iter().rev().take_while(|read| read.time > loss.write.acked);
-            later.take_while(|read| content(read) != Some((key, value))).map(|read| read.time).min()
+            let is_older = |read: &Event| {
+                content(read).is_none()
+                    || acked_at.get(&content(read)).is_some_and(|at| *at < loss.write.started)
+            };
+            let later = reads.get(key)?.iter().rev().take_while(|(_, read)| read.time > loss.write.acked);
+            let blind = later.take_while(|(_, read)| content(read) != Some((key, value)));
+            blind
+                .filter(|(at, read)| *at > loss.write.acked && is_older(read))
+                .map(|(_, read)| read.time)
+                .min()
         };
         let blame = |loss: &Loss| {
             let next_survivor = survivors.get(survivors.partition_point(|at| *at <= loss.write.acked));

@@ -257,6 +257,16 @@ fn blamed(faults: &[(&str, Range<u64>)], lost: &[u64], missed: u64) -> (Vec<u64>
         events.extend([
             event(EventKind::Invoke, Function::Write, Value::One("v".into()), write.started),
             event(EventKind::Ok, Function::Write, Value::One("v".into()), write.acked),
+            // A concurrent read misses nothing.
+            Event {
+                process: at + 1,
+                ..event(EventKind::Invoke, Function::Read, Value::Absent, write.started)
+            },
+            Event {
+                process: at + 1,
+                ..event(EventKind::Ok, Function::Read, Value::Absent, write.acked + MS)
+            },
+            event(EventKind::Invoke, Function::Read, Value::Absent, (missed - 1) * MS),
             event(EventKind::Ok, Function::Read, Value::Absent, missed * MS),
         ]);
         losses.push(Loss { process: at, write, allowed_at: None });
