@@ -192,8 +192,8 @@ pub(super) fn method(all: &SideBySide) -> Section {
             machine.cpu.clone(),
             machine.cores.map(|cores| format::count(cores, "core")),
             machine.memory_bytes.map(format::bytes),
-            machine.os.clone(),
             sync.map(|median| format!("median fdatasync {}", format::duration(median as record::Nanos))),
+            machine.os.clone(),
             machine.hosts.first().map(|_| "the nodes ran on other hosts, which each run names".to_owned()),
         ];
         Fact::new("machine", Vec::from_iter(facts.into_iter().flatten()).join(", "))

@@ -113,7 +113,7 @@ impl Results {
             }
         }
         if ending.kind == EndingKind::Undecided {
-            let advice = "give the trials more time with `--budget`, or more operations after `--`";
+            let advice = "give the trials more time with `--budget`, or after `--` a load that the base serves with ease";
             document.next.push(Fact::new("to decide", advice));
         }
         document.sections.extend([self.list(place), self.figures()]);

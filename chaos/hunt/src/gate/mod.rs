@@ -43,7 +43,11 @@ const NEW: usize = 1;
 const SCENARIO: &str = "kill-and-power-loss";
 /// The default load of a trial. Its rate is low, so that no queue multiplies the noise of the machine.
 const LOAD: [&str; 5] =
-    ["--rate=200", "--mix=put=1,get=1", "--key-space=50", "--warmup=400ms", "--duration=1600ms"];
+    ["--rate=200", "--duration=1600ms", "--warmup=400ms", "--mix=put=1,get=1", "--key-space=50"];
+/// It replaces the rate and the duration for a base that does not keep up.
+const LIGHT_LOAD: [&str; 2] = ["--rate=50", "--duration=3200ms"];
+/// With a higher median latency, the operations of a turn are still under way in the next one.
+const KEEPS_UP_WITHIN: Duration = Duration::from_millis(25);
 /// With a larger share of operations that did not succeed, the figures of a trial would mislead.
 const FAILED_SHARE_MAX: f64 = 0.01;
 /// The exit code of a command that refuses its arguments.
@@ -126,15 +130,6 @@ impl<'a> Gate<'a> {
         Ok(Gate { options, builds: [Build::new(base)?, Build::new(new)?] })
     }
 
-    /// The options of each trial.
-    fn load(&self) -> Vec<String> {
-        if self.options.load.is_empty() {
-            LOAD.map(str::to_owned).to_vec()
-        } else {
-            self.options.load.clone()
-        }
-    }
-
     /// The inner error is a message for what the user has to correct.
     pub fn run(
         &self,
@@ -147,16 +142,18 @@ impl<'a> Gate<'a> {
             None => default_run_path(Path::new(DEFAULT_RUNS_ROOT), "gate", unix_time_ms())?,
         };
         fs::create_dir_all(&directory).map_err(record::io_error("create the folder", &directory))?;
+        let load =
+            if options.load.is_empty() { LOAD.map(str::to_owned).to_vec() } else { options.load.clone() };
         let results = Results {
             directory,
             seed: options.seed.unwrap_or_else(drawn_seed),
             builds: self.builds.each_ref().map(Build::name),
             scenarios: Vec::new(),
-            load: masked(self.load()),
+            load: masked(load.clone()),
             speed: Speed::of(&[]),
             stopped: None,
         };
-        let mut session = Session { gate: self, interruptible, on_note, results };
+        let mut session = Session { gate: self, interruptible, on_note, load, results };
         match session.check().and_then(|()| session.compare()) {
             Ok(()) => {}
             Err(Stop::Refused(message)) => return Ok(Err(message)),
@@ -170,6 +167,8 @@ struct Session<'a> {
     gate: &'a Gate<'a>,
     interruptible: &'a Interruptible,
     on_note: OnNote<'a>,
+    /// The options of each trial, with their secrets.
+    load: Vec<String>,
     results: Results,
 }
 
@@ -225,17 +224,25 @@ impl Session<'_> {
             return Ok(());
         }
         let (began, mut pairs) = (Instant::now(), Vec::<Pair>::new());
-        loop {
-            let number = pairs.len() + 1;
-            pairs.push(self.pair(number)?);
+        for number in 1.. {
+            let pair = self.pair(number)?;
+            // Only the base decides that, so that no build chooses its own test.
+            if number == 1 && self.gate.options.load.is_empty() && !keeps_up(&pair[BASE]) {
+                self.load.splice(..LIGHT_LOAD.len(), LIGHT_LOAD.map(str::to_owned));
+                self.results.load.clone_from(&self.load);
+                (self.on_note)(&format!("the base does not keep up: going on with {}", LIGHT_LOAD.join(" ")));
+            } else {
+                pairs.push(pair);
+            }
             self.results.speed = Speed::of(&pairs);
             let open = self.results.speed.figures.iter().filter(|one| one.answer == Answer::Undecided);
             (self.on_note)(&format!("pair {number} of trials: {} undecided", count(open.count(), "figure")));
             let after_next = began.elapsed().mul_f64((number + 1) as f64 / number as f64);
             if self.results.speed.answer() != Answer::Undecided || after_next > self.gate.options.budget {
-                return Ok(());
+                break;
             }
         }
+        Ok(())
     }
 
     /// Both trials have the same seed, and so the same operations. Each build has the first turn in every other pair.
@@ -248,7 +255,7 @@ impl Session<'_> {
                 ["run", "--quiet", "--no-report", "--no-history", turn].map(str::to_owned).to_vec();
             words.extend(build.target.load_words(&build.settings));
             words.extend(gate.options.nodes.map(|nodes| format!("--nodes={nodes}")));
-            words.extend(gate.load());
+            words.extend(self.load.iter().cloned());
             words
         });
         let outs = SIDES.map(|side| self.results.directory.join(side).join(format!("trial-{number:02}")));
@@ -320,6 +327,13 @@ impl Session<'_> {
         }
         Ok(())
     }
+}
+
+fn keeps_up(trial: &Result<Figures, String>) -> bool {
+    let is_slow = |(figure, time): (&Figure, &Option<f64>)| {
+        matches!(figure, Figure::Median(_)) && *time > Some(KEEPS_UP_WITHIN.as_nanos() as f64)
+    };
+    trial.as_ref().is_ok_and(|figures| !figures.iter().any(is_slow))
 }
 
 fn figures(load: &Load, resources: Option<&Resources>) -> Figures {

@@ -79,6 +79,15 @@ fn what_was_not_measured_does_not_pass() {
     assert_eq!(answer(vec![failed; 5]), Answer::Worse);
 }
 
+#[test]
+fn a_base_that_queues_or_fails_does_not_keep_up() {
+    let trial = |median| Ok(Figures::from([(Figure::Cpu, Some(9e7)), (Figure::Median(Put), Some(median))]));
+    assert_eq!(
+        [trial(9e6), trial(3e8), Err("timeouts".to_owned())].each_ref().map(keeps_up),
+        [true, false, false]
+    );
+}
+
 fn results(outcome: Outcome, speed: Speed) -> Results {
     Results {
         directory: PathBuf::new(),
