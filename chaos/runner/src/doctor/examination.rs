@@ -190,6 +190,7 @@ impl Examination<'_> {
         tell.begins(Step::Operations);
         self.check_choice_of_node().await?;
         operations::check(&mut self.session, tell).await?;
+        operations::check_each_node(&mut self.session, tell).await?;
         operations::check_awkward_values(&mut self.session, tell).await?;
         self.race_swaps().await?;
         let (file, cluster) = (self.launcher.file, self.testbed.cluster());

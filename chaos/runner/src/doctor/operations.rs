@@ -15,8 +15,8 @@ use super::{ProgressSink, wrong};
 
 /// How often a trial begins anew, on another key, after an error. Some stores have errors without faults.
 const TRIES: usize = 6;
-/// How often a node is asked to write if the outcome is unknown.
-const WRITE_TRIES: usize = 3;
+/// How often a node is asked if the outcome is unknown.
+const NODE_TRIES: usize = 3;
 /// The pause after a trial in which no node has answered, as during an election.
 const ELECTION_PAUSE: Duration = Duration::from_secs(1);
 /// Values that break a request that is put together without quoting.
@@ -110,43 +110,113 @@ pub(super) async fn check_awkward_values(session: &mut Session, tell: &ProgressS
 
 /// Writes at every node, because an error that is taken for success often comes only from followers.
 async fn write_at_each_node(session: &mut Session, tell: &ProgressSink) -> Result<(), Finding> {
-    let (mut writers, mut errors) = (Vec::new(), Vec::new());
-    for node in session.caller.nodes() {
-        for tries in 1.. {
-            let write = session.write_at(node).await?;
-            if write.is_acknowledged() {
-                session.await_effect(&write, &[None]).await?;
-                writers.push(node);
-                break;
-            }
-            let tries_max = match write.classification {
-                Classification::Unknown(_) | Classification::NoRule(_) => WRITE_TRIES,
-                _ => 1,
-            };
-            if tries >= tries_max {
-                errors.push(write);
-                break;
-            }
-        }
-    }
+    let (writers, errors) = ask_each_node(session, Operation::Write).await?;
     if !writers.is_empty() {
         let writers = session.caller.names(&writers);
         tell.passed(format!("a write is read back unchanged; writes are taken by {writers}"));
     }
-    let (refusals, others): (Vec<Attempt>, Vec<Attempt>) = errors.into_iter().partition(Attempt::is_denied);
+    tell_errors(session, errors, tell);
+    Ok(())
+}
+
+/// Tries the operations other than `write` at every node. The trials need only one node that answers, but a run asks them all.
+pub(super) async fn check_each_node(session: &mut Session, tell: &ProgressSink) -> Result<(), Finding> {
+    let offered = session.caller.file.operations();
+    for operation in [Operation::Read, Operation::Cas, Operation::Create, Operation::Delete] {
+        if offered.contains(&operation) {
+            let (_, errors) = ask_each_node(session, operation).await?;
+            tell_errors(session, errors, tell);
+        }
+    }
+    Ok(())
+}
+
+/// Returns the nodes that answer an operation, and the last error of each other one.
+async fn ask_each_node(
+    session: &mut Session,
+    operation: Operation,
+) -> Result<(Vec<usize>, Vec<Attempt>), Finding> {
+    let (mut answering, mut errors) = (Vec::new(), Vec::new());
+    for node in session.caller.nodes() {
+        for tries in 1.. {
+            let attempt = ask(session, node, operation).await?;
+            let is_answered =
+                if operation == Operation::Write { attempt.is_acknowledged() } else { attempt.is_answered() };
+            if is_answered {
+                answering.push(node);
+                break;
+            }
+            let is_unknown =
+                matches!(attempt.classification, Classification::Unknown(_) | Classification::NoRule(_));
+            if !is_unknown || tries >= NODE_TRIES {
+                errors.push(attempt);
+                break;
+            }
+        }
+    }
+    Ok((answering, errors))
+}
+
+/// Sends an operation to a node, on a new key that holds what the operation needs.
+async fn ask(session: &mut Session, node: usize, operation: Operation) -> Result<Attempt, Finding> {
+    if operation == Operation::Write {
+        let write = session.write_at(node).await?;
+        if write.is_acknowledged() {
+            session.await_effect(&write, &[None]).await?;
+        }
+        return Ok(write);
+    }
+    let (key, expected) = if operation == Operation::Create {
+        (session.new_key(), None)
+    } else {
+        let write = session.write_visibly().await?;
+        (Arc::clone(write.key()), write.written().map(str::to_owned))
+    };
+    let call = match operation {
+        Operation::Read => {
+            let read = session.read(node, &key).await?;
+            if !read.is_answered() {
+                return Ok(read);
+            }
+            // An absent key has another response.
+            Call::Get { key: session.new_key() }
+        }
+        Operation::Delete => Call::Delete { key },
+        _ => Call::Cas { value: session.new_value(&key), key, expected },
+    };
+    session.send(node, call).await
+}
+
+/// Says which nodes refuse an operation, and warns of its other errors, once for each rule.
+fn tell_errors(session: &Session, errors: Vec<Attempt>, tell: &ProgressSink) {
+    let (refusals, mut others): (Vec<Attempt>, Vec<Attempt>) =
+        errors.into_iter().partition(Attempt::is_denied);
     if let Some(refusal) = refusals.first() {
         let nodes: Vec<usize> = refusals.iter().map(|refusal| refusal.node).collect();
         let nodes = session.caller.names(&nodes);
-        tell.passed(format!("writes are refused by {nodes} ({})", refusal.classification.describe()));
+        let operations = plural(refusal.operation());
+        tell.passed(format!("{operations} are refused by {nodes} ({})", refusal.classification.describe()));
     }
-    if let Some(error) = others.first() {
-        let what = format!("{} neither takes nor refuses a write", error.name);
-        tell.warning(wrong::showing(&session.caller, what, &[error], error).advice(
-            "if the store never applies a write after this response, take it as `fail`: clients then try the next node.\n\
-             Otherwise, runs have many writes with an unknown outcome",
+    others.dedup_by_key(|error| error.location);
+    for error in &others {
+        let operation = error.operation();
+        let what = format!("{} neither takes nor refuses a {operation}", error.name);
+        let mut finding = wrong::showing(&session.caller, what, &[error], error).advice(format!(
+            "if the store never executes a {operation} after this response, take it as `fail`: clients then try the next node.\n\
+             Otherwise, runs have many {} with an unknown outcome",
+            plural(operation)
         ));
+        if session.caller.file.client.requests().is_some_and(|requests| !requests.answers.is_empty()) {
+            finding = finding.advice(format!(
+                "the first rule that matches counts, and those of `{operation}` come before the shared ones"
+            ));
+        }
+        tell.warning(finding);
     }
-    Ok(())
+}
+
+fn plural(operation: &str) -> String {
+    if operation == "cas" { "swaps".to_owned() } else { format!("{operation}s") }
 }
 
 async fn require(session: &mut Session, trial: Trial) -> Result<(), Finding> {

@@ -71,6 +71,7 @@ fn a_right_file_passes_every_step() {
     let parts = [
         "a daemon has forked away",
         "the client has no `delete`",
+        "reads are refused by",
         "recovers_within: ",
         "absence proves no rule right",
         "no rule covers",
@@ -79,6 +80,32 @@ fn a_right_file_passes_every_step() {
     assert_has(&printed, &parts);
     let log = fs::read_to_string(scratch.path("logs/doctor.log")).unwrap();
     assert!(log.contains("PUT /kv/whitewater-check-") && !printed.contains("PUT /kv/"));
+    scratch.wait_until_gone();
+}
+
+#[test]
+#[ignore = "needs time"]
+fn slow_an_answer_of_a_follower_that_the_file_does_not_explain_is_shown() {
+    let scratch = Scratch::new();
+    // These rules hide the shared one for a refusal.
+    let shadowing = "{ status: 503, value: { json: /cell }, is: ok }";
+    let file = Variant::tiny()
+        .replace("{ status: 404, is: absent }", &format!("{{ status: 404, is: absent }}, {shadowing}"))
+        .replace(
+            "'DELETE /kv/{key}', answers: [",
+            "'DELETE /kv/{key}', answers: [{ status: 503, is: unknown }, ",
+        )
+        .write(scratch.folder.path());
+    let printed = printed(&doctor(&scratch, &file).output().unwrap(), 0);
+    let parts = [
+        "neither takes nor refuses a read",
+        "the rule cannot be applied",
+        shadowing,
+        "neither takes nor refuses a delete",
+        "swaps are refused by",
+    ];
+    assert_has(&printed, &parts);
+    assert!(!printed.contains("neither takes nor refuses a cas"), "{printed}");
     scratch.wait_until_gone();
 }
 
