@@ -314,7 +314,7 @@ impl Check<'_> {
             rule.parts().for_each(|part| self.extraction(part, scope, further));
         }
         let has_condition =
-            |rule: &Rule| rule.status.is_some() || rule.body.is_some() || rule.equals.is_some();
+            |rule: &Rule| rule.status.is_some() || rule.body.is_some() || rule.tests_value(purpose);
         // A rule for all operations is passed over where its meaning makes no sense.
         if let Some([_, next]) = rules.windows(2).find(|pair| purpose.is_some() && !has_condition(&pair[0])) {
             let advice = "the rule before it has no condition, and the first one that matches counts";
@@ -336,13 +336,6 @@ impl Check<'_> {
                 let message = format!("`{}` is no answer to `{request}`", word(is));
                 self.refuse(rule.is.location(), message, format!("allowed: {}", allowed.join(", ")));
             }
-        }
-        let may_read = purpose.is_none_or(|purpose| purpose == Purpose::Operation(Operation::Read));
-        if let Some(value) =
-            rule.value.as_ref().filter(|_| rule.equals.is_none() && !(may_read && is == Meaning::Ok))
-        {
-            let advice = "it is for a read that is `ok`, and for `equals`";
-            self.refuse(self.source.key(value, "value"), "nothing uses this `value`", advice);
         }
         for (name, part) in [("term", &rule.term), ("index", &rule.index), ("digest", &rule.digest)] {
             if let Some(part) = part.as_ref().filter(|_| ![Meaning::Leader, Meaning::Follower].contains(&is))

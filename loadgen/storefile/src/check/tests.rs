@@ -137,7 +137,10 @@ fn calls_of_grpc_are_checked() {
         read: { request: kv.S/Get, json: { k: '{key}' }, answers: [{ status: [0, 5], is: ok, value: { json: /v } }] }\n";
     let parse = |text: &str| crate::StoreFile::parse("a.yaml".as_ref(), text).map(drop);
     parse(right).unwrap();
+    parse(&right.replace("{ status: OK,", "{ value: { json: /redirect }, is: fail }, { status: OK,"))
+        .unwrap();
     for (old, new, expected) in [
+        ("{ status: [0, 5],", "{ is: ok, value: { json: /v } }, { status: [0, 5],", "never reached"),
         ("kv.S/Put", "PUT /kv", "is not a method of gRPC"),
         ("  grpc:", "  http:", "no response has the status 0"),
         ("status: OK", "status: 200", "no response has the status 200"),

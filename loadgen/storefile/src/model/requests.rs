@@ -170,7 +170,8 @@ pub struct Rule {
     pub equals: Option<Text>,
     /// The meaning.
     pub is: Spanned<Meaning>,
-    /// Where the value is that a read returns, or that `equals` compares; by default, it is the whole body.
+    /// Where the value is that a read returns, or that `equals` compares; by default, it is the whole body. If neither uses it,
+    /// it is a condition: the response has a value there.
     pub value: Option<Spanned<Extraction>>,
     /// For `status`: where the term is.
     pub term: Option<Spanned<Extraction>>,
@@ -188,6 +189,13 @@ pub struct Rule {
 }
 
 impl Rule {
+    /// Whether `value` is a condition, alone or with `equals`. `purpose` is that of the request that has the rule; a shared rule has none.
+    pub fn tests_value(&self, purpose: Option<Purpose>) -> bool {
+        let may_read = purpose.is_none_or(|purpose| purpose == Purpose::Operation(Operation::Read));
+        let is_returned = may_read && *self.is == Meaning::Ok;
+        self.equals.is_some() || (self.value.is_some() && !is_returned)
+    }
+
     /// All parts of a response that the rule takes.
     pub fn parts(&self) -> impl Iterator<Item = &Spanned<Extraction>> {
         let single = [&self.value, &self.term, &self.index, &self.digest, &self.leader];

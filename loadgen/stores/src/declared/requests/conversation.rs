@@ -121,7 +121,7 @@ impl Conversation {
             Ok(Some(Answered::Executed(executed)))
                 if (response.is_grpc() || matches!(executed, Executed::Done | Executed::Absent))
                     && self.purpose != Purpose::Start
-                    && rules::overlooks_error(rule, response) =>
+                    && rules::overlooks_error(rule, self.owner(rule), response) =>
             {
                 let missing = match response.message() {
                     Some(_) => "a `body` that names the field",
@@ -183,32 +183,33 @@ impl Conversation {
         let may_lack_body = response.may_be_truncated && response.body.is_empty();
         let (mut depends_on_body, mut overlooking) = (false, None);
         for rule in candidates {
-            if !rules::holds(rule, response, &|name| self.value(name, values))
+            let owner = self.owner(rule);
+            let tests_body = rules::tests_body(rule, owner);
+            if !rules::holds(rule, owner, response, &|name| self.value(name, values))
                 .map_err(|error| (rule, error))?
             {
-                depends_on_body |= rules::tests_body(rule);
+                depends_on_body |= tests_body;
                 continue;
             }
             // A message that reports an error has the status `OK`, so the rule that names the error may come after the one for success.
             if response.message().is_some() && self.purpose != Purpose::Start {
                 if matches!(*rule.is, Meaning::Ok | Meaning::Absent | Meaning::Mismatch)
-                    && rules::overlooks_error(rule, response)
+                    && rules::overlooks_error(rule, owner, response)
                 {
                     overlooking.get_or_insert(rule);
                     continue;
                 }
-                if overlooking.is_some() && !rules::tests_body(rule) {
+                if overlooking.is_some() && !tests_body {
                     continue;
                 }
             }
             let returns_body = self.returns_value(rule) && rules::has_value_in_body(rule);
-            if may_lack_body && (returns_body || (depends_on_body && !rules::tests_body(rule))) {
+            if may_lack_body && (returns_body || (depends_on_body && !tests_body)) {
                 let cause = "the connection ended before any body, and there is no Content-Length";
                 return Err((rule, PartError::Missing(cause.to_owned())));
             }
             // The body of a success is also searched for an error.
-            let uses_body =
-                depends_on_body || rules::tests_body(rule) || returns_body || response.is_success();
+            let uses_body = depends_on_body || tests_body || returns_body || response.is_success();
             if uses_body && response.ends_within_json() {
                 let cause = "the connection ended within the JSON, and there is no Content-Length";
                 return Err((rule, PartError::Missing(cause.to_owned())));
@@ -217,6 +218,11 @@ impl Conversation {
             return Ok(Some(rule));
         }
         Ok(overlooking)
+    }
+
+    /// The purpose of the request that has this rule; `None` for a shared one.
+    fn owner(&self, rule: &Spanned<Rule>) -> Option<Purpose> {
+        self.exchange.answers.iter().any(|own| std::ptr::eq(own, rule)).then_some(self.purpose)
     }
 
     fn returns_value(&self, rule: &Rule) -> bool {

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use serde_json::Value;
-use storefile::model::{Decoding, Extraction, Meaning, Rule};
+use storefile::model::{Decoding, Extraction, Meaning, Purpose, Rule};
 
 use super::grpc;
 use super::request::{Place, Values, fill};
@@ -30,18 +30,21 @@ pub(super) fn has_status(rule: &Rule, response: &Response) -> bool {
     }
 }
 
-/// Whether the conditions of the rule depend on the body.
-pub(super) fn tests_body(rule: &Rule) -> bool {
-    rule.body.is_some() || (rule.equals.is_some() && has_value_in_body(rule))
+/// Whether the conditions of the rule depend on the body. Here and below, `owner` is the purpose of the request that has the rule; a
+/// shared rule has none.
+pub(super) fn tests_body(rule: &Rule, owner: Option<Purpose>) -> bool {
+    rule.body.is_some() || (rule.tests_value(owner) && has_value_in_body(rule))
 }
 
 /// Whether the response looks like an error in a part that the rule has not looked at. Taking it for a success would blame the store
 /// wrongly.
-pub(super) fn overlooks_error(rule: &Rule, response: &Response) -> bool {
+pub(super) fn overlooks_error(rule: &Rule, owner: Option<Purpose>, response: &Response) -> bool {
     if let Some(answer_type) = &response.answer_type {
         // An unset field has its default, so a test of one field says nothing about an error in another.
-        let compared =
-            rule.value.as_ref().and_then(|value| value.json.as_ref()).filter(|_| rule.equals.is_some());
+        // Nor does its presence say what it holds: `success` is there even if it is false.
+        let compared = rule.value.as_ref().and_then(|value| value.json.as_ref()).filter(|pointer| {
+            rule.equals.is_some() || (rule.tests_value(owner) && pointer.matches('/').count() > 1)
+        });
         let is_tested = |field: &str| {
             compared.is_some_and(|pointer| pointer.split('/').nth(1) == Some(field))
                 || rule.body.as_ref().is_some_and(|pattern| pattern.text.contains(field))
@@ -55,7 +58,7 @@ pub(super) fn overlooks_error(rule: &Rule, response: &Response) -> bool {
     if (response.status >= 500 || response.is_grpc()) && rule.status.is_none() {
         return true;
     }
-    if tests_body(rule) {
+    if tests_body(rule, owner) {
         return false;
     }
     let text = response.text();
@@ -73,19 +76,24 @@ pub(super) fn has_value_in_body(rule: &Rule) -> bool {
     rule.value.as_ref().is_none_or(|value| value.header.is_none() && value.text.is_none())
 }
 
-/// Whether `body` and `equals` hold.
-pub(super) fn holds(rule: &Rule, response: &Response, values: Values<'_>) -> Result<bool, PartError> {
+/// Whether `body`, `value` and `equals` hold.
+pub(super) fn holds(
+    rule: &Rule,
+    owner: Option<Purpose>,
+    response: &Response,
+    values: Values<'_>,
+) -> Result<bool, PartError> {
     if let Some(pattern) = &rule.body
         && !pattern.regex().is_match(&response.text())
     {
         return Ok(false);
     }
-    let Some(expected) = &rule.equals else {
+    if !rule.tests_value(owner) {
         return Ok(true);
-    };
-    let expected = filled(expected, Place::Text, values)?;
+    }
+    let expected = rule.equals.as_ref().map(|text| filled(text, Place::Text, values)).transpose()?;
     match part(rule.value.as_deref(), response, values) {
-        Ok(found) => Ok(found == expected),
+        Ok(found) => Ok(expected.is_none_or(|expected| found == expected)),
         Err(PartError::Missing(_)) => Ok(false),
         Err(error) => Err(error),
     }
@@ -226,7 +234,7 @@ mod tests {
             ("body: found", r#"{"error":"not found"}"#, false),
         ] {
             let rule = parse_yaml(&format!("{{ is: ok, {conditions} }}")).unwrap();
-            assert_eq!(overlooks_error(&rule, &response(body)), expected, "{body}");
+            assert_eq!(overlooks_error(&rule, None, &response(body)), expected, "{body}");
         }
     }
 
@@ -236,7 +244,31 @@ mod tests {
         let response = read("GET", text, 999).unwrap().unwrap();
         for (conditions, expected) in [("body: not found", true), ("status: 503, body: not found", false)] {
             let rule = parse_yaml(&format!("{{ is: absent, {conditions} }}")).unwrap();
-            assert_eq!(overlooks_error(&rule, &response), expected, "{conditions}");
+            assert_eq!(overlooks_error(&rule, None, &response), expected, "{conditions}");
+        }
+    }
+
+    #[test]
+    fn a_value_that_nothing_else_uses_has_to_be_there() {
+        use storefile::model::Operation::{Read, Write};
+        for (is, owner, holds_without) in [
+            ("absent", Some(Read), false),
+            ("ok", Some(Write), false),
+            ("fail", None, false),
+            ("ok", Some(Read), true),
+            ("ok", None, true),
+        ] {
+            let rule = parse_yaml(&format!("{{ is: {is}, value: {{ json: /v }} }}")).unwrap();
+            let owner = owner.map(Purpose::Operation);
+            for (body, expected) in
+                [(r#"{"v":{}}"#, true), (r#"{"v":null}"#, holds_without), (r#"{"w":1}"#, holds_without)]
+            {
+                assert_eq!(
+                    holds(&rule, owner, &response(body), &values),
+                    Ok(expected),
+                    "{is} {owner:?} {body}"
+                );
+            }
         }
     }
 
@@ -252,7 +284,7 @@ mod tests {
             ("value: { json: /v }, equals: ''", "{}", false),
         ] {
             let rule = parse_yaml(&format!("{{ is: ok, {conditions} }}")).unwrap();
-            assert_eq!(holds(&rule, &response(body), &values), Ok(expected), "{conditions} {body}");
+            assert_eq!(holds(&rule, None, &response(body), &values), Ok(expected), "{conditions} {body}");
         }
     }
 }

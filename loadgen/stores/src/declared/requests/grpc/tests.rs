@@ -263,6 +263,35 @@ async fn operations_are_calls_with_types_from_files_or_from_the_node() {
 }
 
 #[tokio::test]
+async fn a_value_alone_asks_which_member_of_a_oneof_is_set() {
+    let project = Project::new();
+    let members =
+        "message Nothing {} message Member { uint32 ordinal = 1; } message Redirect { Member captain = 1; }
+        message Reply { oneof result { Nothing stored = 6; Nothing vacant = 7; Redirect redirect = 8; }";
+    std::fs::write(project.0.path().join("api/types.proto"), TYPES.replace("message Reply {", members))
+        .unwrap();
+    let text = FILE
+        .replace("{ status: OK, is: ok }", "{ value: { json: /stored }, is: ok }")
+        .replace("{ json: /found }, equals: 'false'", "{ json: /vacant }")
+        .replace("{ json: /code }, equals: NOT_LEADER", "{ json: /redirect }")
+        .replace("/leaderHint", "/redirect/captain/ordinal");
+    let replies =
+        ["stored {}", "vacant {}", "value: 'b'", "redirect { captain { ordinal: 2 } }", "redirect {}", ""];
+    let server = Server::start(&project, replies.map(|text| project.reply(text)).to_vec(), None).await;
+    let (target, connection) = server.connect(project.file(&text));
+    target.start_client(LIMIT).await.unwrap();
+    assert_eq!(ask(&connection, put()).await, Ok(Executed::Done.encode()));
+    assert_eq!(ask(&connection, get()).await, Ok(Executed::Absent.encode()));
+    assert_eq!(ask(&connection, get()).await, Ok(Executed::Value("b".to_owned()).encode()));
+    for expected in
+        [Disposition::Redirect, Disposition::Elsewhere, Disposition::Ambiguous(OutcomeKind::Unlabelled)]
+    {
+        let Err(CallError::Status(status)) = ask(&connection, put()).await else { panic!("{expected:?}") };
+        assert_eq!(target.disposition(&status), expected, "{status:?}");
+    }
+}
+
+#[tokio::test]
 async fn only_a_rule_makes_an_operation_fail() {
     let project = Project::new();
     let unknown = Disposition::Ambiguous(OutcomeKind::Unlabelled);
