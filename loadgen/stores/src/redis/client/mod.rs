@@ -182,16 +182,13 @@ impl Target for Redis {
     }
 
     fn disposition(&self, status: &RpcStatus) -> Disposition {
-        let code = status.message.split(' ').next().unwrap_or_default();
-        match code {
-            "READONLY" | "MOVED" | "ASK" => Disposition::Redirect,
-            "LOADING" | "MASTERDOWN" | "NOREPLICAS" | "MISCONF" | "CLUSTERDOWN" => Disposition::Elsewhere,
-            "TRYAGAIN" | "BUSY" => Disposition::Again,
-            "OOM" | "NOAUTH" | "WRONGPASS" | "NOPERM" | "WRONGTYPE" | "EXECABORT" => Disposition::Rejected,
-            "ERR" if status.message.starts_with(resp::UNKNOWN_COMMAND) => Disposition::Rejected,
-            "UNBLOCKED" => Disposition::Ambiguous(OutcomeKind::Unsure),
-            _ if status.field(resp::NOT_REPLICATED).is_some() => Disposition::Ambiguous(OutcomeKind::Unsure),
-            _ => Disposition::Ambiguous(OutcomeKind::Unlabelled),
+        match resp::disposition_by_code(&status.message) {
+            Some(disposition) => disposition,
+            None if status.message.starts_with(resp::UNKNOWN_COMMAND) => Disposition::Rejected,
+            None if status.field(resp::NOT_REPLICATED).is_some() => {
+                Disposition::Ambiguous(OutcomeKind::Unsure)
+            }
+            None => Disposition::Ambiguous(OutcomeKind::Unlabelled),
         }
     }
 

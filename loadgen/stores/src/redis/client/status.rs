@@ -250,6 +250,15 @@ mod tests {
     }
 
     #[test]
+    fn a_store_with_only_ping_responds_however_it_words_its_errors() {
+        for error in ["ERR no such thing", "ERR", "Error: unsupported", ""] {
+            let refused = || Value::Error(error.as_bytes());
+            let body = after(&[refused(), refused(), Value::Simple(b"PONG")]).unwrap();
+            assert_eq!(node_status(&body), Ok(NodeStatus::default()), "{error}");
+        }
+    }
+
+    #[test]
     fn a_role_is_believed_without_a_replication_id() {
         for (role, leader) in [("master", "seed:1"), ("leader", "seed:1"), ("slave", "")] {
             let body = after(&[bulk(&format!("# Replication\r\nrole:{role}\r\n"))]).unwrap();

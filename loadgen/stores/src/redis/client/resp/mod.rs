@@ -7,10 +7,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use hosts::security::{Secret, split_login};
+use record::OutcomeKind;
 
 use super::cluster;
 use super::status::StatusQuery;
 use crate::call::Call;
+use crate::outcome::Disposition;
 use crate::target::Malformed;
 use crate::wire::{Codec, CodecError, Received, Request, RpcStatus};
 
@@ -19,6 +21,9 @@ pub(super) const NOT_REPLICATED: &str = "not-replicated";
 
 /// The prefix of the error for a command that the server is too old for, or that was renamed.
 pub(super) const UNKNOWN_COMMAND: &str = "ERR unknown command";
+
+/// A command that no server has, to learn how this one words its error for that.
+const NO_COMMAND: &str = "XYZZY";
 
 /// How long `WAIT` waits for replicas.
 const WAIT_MILLISECONDS: &str = "1000";
@@ -65,7 +70,7 @@ pub(super) struct Resp {
 pub(super) enum ReadCommand {
     /// `GETEX`. A replica of Redis would answer `GET` with stale data.
     GetEx,
-    /// `GETEX`, until the server says that it does not know it.
+    /// `GETEX`, until it is clear whether the server has it.
     GetExOrGet,
     Get,
 }
@@ -88,6 +93,10 @@ enum Purpose {
     LocalRead(Arc<str>),
     /// `GETEX` of this key, which the server may not know.
     TentativeRead(Arc<str>),
+    /// [`NO_COMMAND`], after `GETEX` of this key has got this error. The same error means that the server has neither.
+    Comparison(Arc<str>, Vec<u8>),
+    /// `GET` after the same error. A server that refuses this too may only be refusing everything for now.
+    FallbackRead,
     /// A write that `WAIT` follows.
     Write,
     /// `WAIT`, after a write with this result.
@@ -164,14 +173,36 @@ impl Resp {
                 self.call(number, &Call::Get { key }, true, out);
                 None
             }
-            (Purpose::TentativeRead(key), Value::Error(message)) if is_unknown_command(message) => {
-                self.reads = ReadCommand::Get;
-                self.call(number, &Call::Get { key }, false, out);
+            (Purpose::TentativeRead(key), Value::Error(message)) if self.may_lack_getex(message) => {
+                if self.reads == ReadCommand::Get || is_unknown_command(message) {
+                    self.reads = ReadCommand::Get;
+                    self.call(number, &Call::Get { key }, false, out);
+                } else {
+                    command(&[NO_COMMAND, &key], out);
+                    self.expect(number, Purpose::Comparison(key, message.to_vec()));
+                }
                 None
             }
-            (Purpose::Result | Purpose::LocalRead(_) | Purpose::TentativeRead(_), _) => {
+            (Purpose::Comparison(key, error), Value::Error(other))
+                if self.reads != ReadCommand::GetEx && wording(&error) == wording(other) =>
+            {
+                command(&["GET", &key], out);
+                self.expect(number, Purpose::FallbackRead);
+                None
+            }
+            (Purpose::Comparison(_, error), _) => Some(Err(refusal(&error, &self.address))),
+            (Purpose::TentativeRead(_), Value::Bulk(_)) => {
+                self.reads = ReadCommand::GetEx;
                 Some(result(&self.address))
             }
+            (Purpose::FallbackRead, Value::Bulk(_)) if self.reads == ReadCommand::GetExOrGet => {
+                self.reads = ReadCommand::Get;
+                Some(result(&self.address))
+            }
+            (
+                Purpose::Result | Purpose::LocalRead(_) | Purpose::TentativeRead(_) | Purpose::FallbackRead,
+                _,
+            ) => Some(result(&self.address)),
             (Purpose::Write, _) => {
                 let purpose = Purpose::Wait(result(&self.address));
                 self.pending.push_front(Pending { number, purpose });
@@ -189,6 +220,11 @@ impl Resp {
                 status
             }
         }
+    }
+
+    /// Not if the server has answered `GETEX` before, or if the code of this error to it names another cause.
+    fn may_lack_getex(&self, error: &[u8]) -> bool {
+        self.reads != ReadCommand::GetEx && disposition_by_code(&error_text(error)).is_none()
     }
 
     /// Judges the answer to WAIT. The write was executed, whatever is wrong with this answer.
@@ -333,7 +369,24 @@ impl Codec for Resp {
     }
 }
 
-/// Whether an error says that the server has no such command. Servers other than Redis have their own words for that.
+/// What follows from an error that begins with one of the codes of Redis. `ERR` tells nothing.
+pub(super) fn disposition_by_code(error: &str) -> Option<Disposition> {
+    Some(match error.split(' ').next()? {
+        "READONLY" | "MOVED" | "ASK" => Disposition::Redirect,
+        "LOADING" | "MASTERDOWN" | "NOREPLICAS" | "MISCONF" | "CLUSTERDOWN" => Disposition::Elsewhere,
+        "TRYAGAIN" | "BUSY" => Disposition::Again,
+        "OOM" | "NOAUTH" | "WRONGPASS" | "NOPERM" | "WRONGTYPE" | "EXECABORT" => Disposition::Rejected,
+        "UNBLOCKED" => Disposition::Ambiguous(OutcomeKind::Unsure),
+        _ => return None,
+    })
+}
+
+/// An error without the name of the command, and without numbers, which may count requests or tell the time.
+fn wording(error: &[u8]) -> String {
+    error_text(error).to_uppercase().replace("GETEX", NO_COMMAND).replace(char::is_numeric, "")
+}
+
+/// Whether an error says outright that the server has no such command. One that knows only its name has an error of its own for it.
 fn is_unknown_command(error: &[u8]) -> bool {
     let words = error_text(error).to_lowercase();
     let has_any = |wanted: &[&str]| wanted.iter().any(|word| words.contains(word));

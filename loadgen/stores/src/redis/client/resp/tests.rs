@@ -85,7 +85,6 @@ fn only_a_server_that_lacks_getex_is_read_with_get() {
     for (reads, error, is_repeated) in [
         (ReadCommand::GetExOrGet, "-ERR unknown command 'GETEX'\r\n", true),
         (ReadCommand::GetExOrGet, "-Unsupported command\r\n", true),
-        (ReadCommand::GetExOrGet, "-ERR unknown leader\r\n", false),
         (ReadCommand::GetEx, "-ERR unknown command 'GETEX'\r\n", false),
     ] {
         let (mut codec, mut out) = (Resp::new(None, None).reading_with(reads), Vec::new());
@@ -98,6 +97,64 @@ fn only_a_server_that_lacks_getex_is_read_with_get() {
             assert_eq!(results(&mut codec, b"$-1\r\n"), [(0, Ok("$-1\r\n".to_owned()))]);
         }
     }
+}
+
+/// The commands for two reads in turn from another store than Redis, which gives these answers, and the result of the first.
+fn two_reads(answers: &[&str]) -> (String, Result<String, String>) {
+    let get = request(Call::Get { key: "k".into() }, false);
+    let (mut codec, mut out) = (Resp::new(None, None).reading_with(ReadCommand::GetExOrGet), Vec::new());
+    codec.request(0, &get, &mut out);
+    let (last, earlier) = answers.split_last().unwrap();
+    for answer in earlier {
+        let (_, received) = codec.decode(format!("{answer}\r\n").as_bytes(), &mut out).unwrap().unwrap();
+        assert_eq!(received, Received::Nothing, "{answer}");
+    }
+    let (_, result) = results(&mut codec, format!("{last}\r\n").as_bytes()).remove(0);
+    codec.request(1, &get, &mut out);
+    let sent = String::from_utf8(out).unwrap();
+    let commands = sent.lines().filter(|line| line.starts_with(char::is_uppercase));
+    (Vec::from_iter(commands).join(" "), result)
+}
+
+#[test]
+fn a_store_may_word_its_error_for_an_unknown_command_in_any_way() {
+    for [error, other] in [
+        ["-ERR no such thing"; 2],
+        ["-ERR"; 2],
+        ["-"; 2],
+        ["-Error: unsupported"; 2],
+        ["-request 9: what is 'getex'?", "-request 10: what is 'xyzzy'?"],
+    ] {
+        let expected = ("GETEX XYZZY GET GET".to_owned(), Ok("$-1\r\n".to_owned()));
+        assert_eq!(two_reads(&[error, other, "$-1"]), expected, "{error}");
+    }
+}
+
+#[test]
+fn a_passing_error_does_not_end_the_reads_with_getex() {
+    for code in
+        ["LOADING", "READONLY", "MOVED", "NOAUTH", "NOPERM", "OOM", "BUSY", "MASTERDOWN", "CLUSTERDOWN"]
+    {
+        let (commands, result) = two_reads(&[&format!("-{code} the command is not supported now")]);
+        assert_eq!(commands, "GETEX GETEX", "{code}");
+        assert!(result.unwrap_err().starts_with(code));
+    }
+    for other in ["-ERR unknown command 'XYZZY'", "-ERR", "+OK"] {
+        let expected = ("GETEX XYZZY GETEX".to_owned(), Err("ERR unknown leader".to_owned()));
+        assert_eq!(two_reads(&["-ERR unknown leader", other]), expected, "{other}");
+    }
+    let expected = ("GETEX XYZZY GET GETEX".to_owned(), Err("ERR starting".to_owned()));
+    assert_eq!(two_reads(&["-ERR starting"; 3]), expected);
+}
+
+#[test]
+fn a_store_that_has_answered_getex_is_never_read_with_get() {
+    let mut codec = Resp::new(None, None).reading_with(ReadCommand::GetExOrGet);
+    for number in 0..2 {
+        codec.request(number, &request(Call::Get { key: "k".into() }, false), &mut Vec::new());
+    }
+    let results = results(&mut codec, b"$-1\r\n-ERR invalid command for a follower\r\n");
+    assert_eq!(results[1], (1, Err("ERR invalid command for a follower".to_owned())));
 }
 
 #[test]
