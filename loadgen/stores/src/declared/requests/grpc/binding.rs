@@ -34,7 +34,7 @@ pub(super) struct Bound {
 /// A field of a request.
 #[derive(Debug)]
 enum Template {
-    /// Without placeholders, and so encoded already.
+    /// Without other placeholders than settings, and so encoded already.
     Constant(Vec<u8>),
     /// The field's number and type, and its text. `whole` is the placeholder of which that consists.
     Filled {
@@ -47,19 +47,21 @@ enum Template {
 }
 
 impl Binding {
-    /// `values` has the settings, for metadata.
+    /// `values` has the settings, for metadata and fields.
     pub(super) fn new(
         file: &StoreFile,
         first: &'static Exchange,
         types: &Types,
         values: Values<'_>,
     ) -> Result<Binding, String> {
+        // What `setup` keeps has no value yet when the file is checked.
+        let settings = |name: &str| values(name).filter(|_| name.starts_with("with.") && !file.is_kept(name));
         let bind = |exchange: &'static Exchange| {
             let place = exchange.request.location();
             let method = types.method(exchange).map_err(cited(file, place))?;
             let (input, output) = (method.input(), method.output());
             let fields = match &exchange.json {
-                Some(json) => message(&input, json).map_err(cited(file, json.location()))?,
+                Some(json) => message(&input, json, &settings).map_err(cited(file, json.location()))?,
                 None => Vec::new(),
             };
             for rule in &exchange.answers {
@@ -132,7 +134,11 @@ fn field(of: &MessageDescriptor, name: &str) -> Result<FieldDescriptor, String> 
     field_named(of, name).ok_or_else(|| no_such(of.full_name(), "field", name, known))
 }
 
-fn message(of: &MessageDescriptor, json: &'static Value) -> Result<Vec<Template>, String> {
+fn message(
+    of: &MessageDescriptor,
+    json: &'static Value,
+    settings: Values<'_>,
+) -> Result<Vec<Template>, String> {
     let fields = json
         .as_object()
         .ok_or_else(|| format!("{} is a message: write its fields in braces, not {json}", of.full_name()))?;
@@ -149,35 +155,35 @@ fn message(of: &MessageDescriptor, json: &'static Value) -> Result<Vec<Template>
             (Value::Object(entries), Kind::Message(entry)) if field.is_map() => {
                 for (key, value) in entries {
                     let pair = vec![
-                        text(&entry.map_entry_key_field(), key)?,
-                        single(&entry.map_entry_value_field(), value)?,
+                        text(&entry.map_entry_key_field(), key, settings)?,
+                        single(&entry.map_entry_value_field(), value, settings)?,
                     ];
                     templates.push(Template::Message(field.number(), pair));
                 }
             }
             (Value::Array(items), _) if field.is_list() => {
                 for item in items {
-                    templates.push(single(&field, item)?);
+                    templates.push(single(&field, item, settings)?);
                 }
             }
             _ if field.is_list() => return Err(format!("{} is repeated: write a list", field.full_name())),
-            _ => templates.push(single(&field, value)?),
+            _ => templates.push(single(&field, value, settings)?),
         }
     }
     Ok(templates)
 }
 
-fn single(field: &FieldDescriptor, json: &'static Value) -> Result<Template, String> {
+fn single(field: &FieldDescriptor, json: &'static Value, settings: Values<'_>) -> Result<Template, String> {
     match (field.kind(), json) {
-        (Kind::Message(of), _) => Ok(Template::Message(field.number(), message(&of, json)?)),
-        (_, Value::String(template)) => text(field, template),
+        (Kind::Message(of), _) => Ok(Template::Message(field.number(), message(&of, json, settings)?)),
+        (_, Value::String(template)) => text(field, template, settings),
         (_, Value::Bool(_) | Value::Number(_)) => constant(field, &json.to_string()),
         _ => Err(format!("{} is a single value, not {json}", field.full_name())),
     }
 }
 
-fn text(field: &FieldDescriptor, text: &'static str) -> Result<Template, String> {
-    if let Ok(plain) = fill(text, Place::Text, &|_| None) {
+fn text(field: &FieldDescriptor, text: &'static str, settings: Values<'_>) -> Result<Template, String> {
+    if let Ok(plain) = fill(text, Place::Text, settings) {
         return constant(field, &plain);
     }
     let kind = field.kind();
@@ -195,7 +201,7 @@ fn text(field: &FieldDescriptor, text: &'static str) -> Result<Template, String>
 fn constant(field: &FieldDescriptor, text: &str) -> Result<Template, String> {
     let mut out = Vec::new();
     put_scalar(field.number(), &field.kind(), text, &mut out)
-        .map_err(|error| format!("{}: {error}", field.full_name()))?;
+        .map_err(|error| format!("{}: {}", field.full_name(), edges::secrets::mask_known(&error)))?;
     Ok(Template::Constant(out))
 }
 

@@ -271,6 +271,11 @@ pub(super) async fn send(
         TypesError::File(mistake) => SendError::File(mistake),
         TypesError::Node(reason) => SendError::Connect(io::Error::other(reason)),
     })?;
+    // A value that does not fit its field is a mistake of the file, and no trouble with the connection.
+    binding
+        .of(conversation.exchange)
+        .encode(&|name| conversation.value(name, values))
+        .map_err(SendError::File)?;
     converse(&binding, conversation, &wire, values, limit, Some(steps)).await.map_err(|error| match error {
         CallError::NotSent { reason } => SendError::Connect(io::Error::other(reason)),
         CallError::Lost { reason } => SendError::Lost(io::Error::other(reason)),

@@ -334,6 +334,7 @@ async fn a_wrong_name_is_refused_before_the_load_with_those_that_exist() {
         ("level: '{", "lvl: '{", "kv.Key has no field `lvl`"),
         ("'{with.level}' }\n      ans", "HIGH }\n      ans", "it has WEAK, STRONG"),
         ("'{with.level}' }\n      ans", "'{key}' }\n      ans", "keys and values are text"),
+        ("level: STRONG }", "level: HIGH }", "has no value `HIGH`; it has WEAK, STRONG"),
         ("/found", "/exists", "it has code, found, value, leader_hint, version"),
         ("'false'", "'no'", "it has true, false"),
         ("equals: NOT_LEADER", "equals: NotLeader", "it has OK, NOT_LEADER, TIMEOUT"),
@@ -349,6 +350,30 @@ async fn a_wrong_name_is_refused_before_the_load_with_those_that_exist() {
         }
     }
     assert!(server.calls.lock().unwrap().is_empty());
+}
+
+#[test]
+fn a_setting_has_to_fit_its_field_unless_the_set_up_gives_it_its_value() {
+    let project = Project::new();
+    let check = |text: &str, level: &str| {
+        check_files(project.file(text), &crate::store::settings::of(&[("level", level)]))
+    };
+    assert_eq!(check(FILE, "WEAK"), Ok(()));
+    let error = check(FILE, "HIGH").unwrap_err();
+    assert!(error.starts_with("test.yaml:") && error.contains("kv.Key.level: "), "{error}");
+    assert!(error.ends_with("has no value `HIGH`; it has WEAK, STRONG"), "{error}");
+    assert_eq!(check(&format!("{FILE}setup: {{ command: [a], keep: {{ level: {{}} }} }}"), ""), Ok(()));
+}
+
+#[tokio::test]
+async fn a_value_that_does_not_fit_its_field_is_no_failure_to_connect() {
+    let project = Project::new();
+    let server = Server::start(&project, Vec::new(), None).await;
+    let chore = "chores: { a: { grpc: { request: kv.Store/Get, json: { level: '{id}' } } } }";
+    let file = project.file(&format!("{FILE}{chore}"));
+    let (exchange, values) = (file.chores["a"].grpc.as_ref().unwrap(), |_: &str| Some("n1".to_owned()));
+    let sent = super::super::send(file, exchange, Purpose::Start, &server.address, &values, LIMIT).await;
+    assert!(matches!(sent.result, Err(SendError::File(mistake)) if mistake.contains("has no value `n1`")));
 }
 
 #[test]
