@@ -459,12 +459,18 @@ fn a_draft_takes_no_refusal_for_an_absent_key() {
         "enum Code { OK = 0; LEADER_NOT_FOUND = 1; KEY_NOT_FOUND = 2; } Code code = 1; string value = 2;";
     let redirect = "oneof answer { string value = 1; string redirect = 2; }";
     let optional = "optional string value = 1;";
+    let members = "oneof r { Entry entry = 1; Done not_found = 2; Done not_leader = 3; Entry error = 4; }";
     for (fields, answer, expected) in [
         (code, "code: LEADER_NOT_FOUND", None),
         (code, "code: KEY_NOT_FOUND", Some(Executed::Absent)),
         (redirect, "redirect: 'n2'", None),
         (redirect, "value: 'a'", Some(Executed::Value("a".to_owned()))),
         (optional, "", Some(Executed::Absent)),
+        (members, "entry { value: 'a' }", Some(Executed::Value("a".to_owned()))),
+        (members, "not_found {}", Some(Executed::Absent)),
+        (members, "not_leader {}", None),
+        (members, "error { value: 'a' }", None),
+        (members, "", None),
     ] {
         assert_eq!(read_as(drafted(&project, fields), answer), expected, "{fields} {answer}");
     }
@@ -479,7 +485,7 @@ async fn a_draft_fits_its_types() {
         "json: { entries: [{ key: '{key}', value: '{value}' }] }",
         "{ value: { json: /found }, equals: 'false', is: absent }",
         "equals: 'true', is: leader, term: { json: /term } }",
-        "answers: [{ value: { json: /code }, equals: 'NOT_LEADER', is: fail, leader: { json: /leader_hint } }]",
+        "answers:\n        - { value: { json: /code }, equals: 'NOT_LEADER', is: fail, leader: { json: /leader_hint } }\n",
     ] {
         assert!(of_node.contains(expected), "{of_node}");
     }
