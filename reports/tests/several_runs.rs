@@ -92,7 +92,7 @@ fn an_index_links_to_the_pages_that_it_finds() {
 fn an_index_has_the_store_and_the_result_of_any_page() {
     use reports::document::{Document, Headline, Tone};
 
-    let folder = tempfile::tempdir().unwrap();
+    let folder = two_sides(false);
     let mut gate = Document::new("gate", Headline::new(Tone::Bad, "Worse", "it is slower"));
     gate.store = Some("<a> & b".to_owned());
     let comparison = Document::new("c vs. d", Headline::new(Tone::Good, "Improved", "it is faster"));

@@ -139,15 +139,22 @@ fn resolved_effects(brief: &Brief, record: &RunRecord) -> Vec<FaultEffect> {
     effects
 }
 
-/// The outage that a `wait` is, and its cause. The name is that of the last severe fault in it before the `deadline`:
-/// the store may have recovered without that one.
-pub(super) fn outage<'a>(
+/// The fault that an outage is charged to.
+pub(super) struct Cause {
+    pub(super) name: String,
+    pub(super) nodes: Vec<String>,
+    /// The last severe fault in the outage before its deadline: the store may have recovered without that one.
+    pub(super) later: Option<String>,
+}
+
+/// The outage that a `wait` is, and its cause.
+pub(super) fn outage(
     brief: &Brief,
-    record: &'a RunRecord,
+    record: &RunRecord,
     writes: &Writes,
     wait: Period,
     deadline: Nanos,
-) -> (Period, Option<&'a FaultWindow>, Option<String>) {
+) -> (Period, Option<Cause>) {
     let effects = resolved_effects(brief, record);
     let Outage { period, cause } = Outage::of(wait, &record.windows, &effects, writes);
     let later = record.windows.iter().zip(&effects).enumerate().filter(|(number, (window, effect))| {
@@ -156,7 +163,8 @@ pub(super) fn outage<'a>(
             && window.injected.is_some_and(|at| (period.from..=deadline).contains(&at))
     });
     let last = later.map(|(_, (window, _))| window).max_by_key(|window| window.injecting);
-    (period, cause.map(|number| &record.windows[number]), last.map(named))
+    let cause = cause.map(|number| &record.windows[number]);
+    (period, cause.map(|one| Cause { name: named(one), nodes: one.targets.clone(), later: last.map(named) }))
 }
 
 /// The writes that the verdict counts as lost; `None` if it does not say which these are.

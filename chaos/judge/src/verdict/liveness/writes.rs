@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use analysis::cost::Observed;
 use analysis::recovery::Leaders;
-use analysis::timeline::{Needs, named};
+use analysis::timeline::Needs;
 use analysis::{Period, seconds};
 use record::format::count;
 use record::outage::OUTAGE_MIN;
-use record::{CheckName, CheckStatus, EventKind, FaultWindow, Found, Function, Nanos};
+use record::{CheckName, CheckStatus, EventKind, Found, Function, Nanos};
 
 use super::{Facts, TimedCheck};
-use crate::verdict::faults;
+use crate::verdict::faults::{self, Cause};
 use crate::verdict::validity::PHASE_WRITES_MIN;
 
 /// After each fault, as soon as the same majority stays available, a new write is acknowledged within the deadline. While it is
@@ -33,10 +33,12 @@ pub(super) fn check(facts: &Facts<'_>) -> TimedCheck {
         }
     }
     if let Some((took, fault)) = slowest.as_ref().filter(|(took, _)| took.length() > limit) {
-        let (outage, cause, later) = whole(facts, *took);
-        let then = later.map_or_else(String::new, |later| format!(", followed by {later}"));
-        let nodes = cause.map(|cause| cause.targets.clone()).unwrap_or_default();
-        let cause = cause.map(|cause| format!("{}{then}", named(cause)));
+        let (outage, cause) = whole(facts, *took);
+        let nodes = cause.as_ref().map(|cause| cause.nodes.clone()).unwrap_or_default();
+        let cause = cause.map(|Cause { name, later, .. }| match later {
+            Some(later) => format!("{name}, followed by {later}"),
+            None => name,
+        });
         let more = match &cause {
             Some(cause) => format!(" after {cause}"),
             None => format!(" from {} on, before {fault}", seconds(outage.from)),
@@ -45,8 +47,8 @@ pub(super) fn check(facts: &Facts<'_>) -> TimedCheck {
         return missed(facts, outage, *took, Found { cause, nodes, ..Found::new(what) }, &more);
     }
     if let Some(due) = first_outage(facts, &stretches) {
-        let (outage, last, _) = whole(facts, due);
-        let last = last.map_or_else(String::new, |fault| format!("; the last fault was {}", named(fault)));
+        let (outage, last) = whole(facts, due);
+        let last = last.map_or_else(String::new, |fault| format!("; the last fault was {}", fault.name));
         let more =
             format!(" from {} on, although {}{last}", seconds(outage.from), facts.met(Needs::Majority));
         let what = format!("no write was acknowledged for {}", seconds(outage.length()));
@@ -71,8 +73,8 @@ pub(super) fn check(facts: &Facts<'_>) -> TimedCheck {
     name.check(CheckStatus::Pass, detail).into()
 }
 
-/// The outage in which a write was `due` for too long, as the cost of a fault has it, with the faults that [`faults::outage`] gives.
-fn whole<'a>(facts: &Facts<'a>, due: Period) -> (Period, Option<&'a FaultWindow>, Option<String>) {
+/// The outage in which a write was `due` for too long, as the cost of a fault has it.
+fn whole(facts: &Facts<'_>, due: Period) -> (Period, Option<Cause>) {
     let load = Observed {
         events: &facts.record.events,
         final_reads_from: facts.record.final_reads_from,
