@@ -116,6 +116,7 @@ impl Results {
             let advice = "give the trials more time with `--budget`, or after `--` a load that the base serves with ease";
             document.next.push(Fact::new("to decide", advice));
         }
+        document.next.push(Fact::code("rerun", format::command(&self.command)).at(Depth::Full));
         document.sections.extend([self.list(place), self.figures()]);
         let cases = parts.into_iter().map(|part| Case::new(part.class, part.name, part.ending)).collect();
         document.tests.push(Cases { name: "gate".to_owned(), cases, ..Cases::default() });
@@ -142,15 +143,16 @@ impl Results {
                 Answer::Undecided => Cell::badge(Tone::Warning, "undecided"),
                 Answer::Worse => Cell::badge(Tone::Bad, "worse"),
             };
-            let ratios = [one.ratio, one.at_least, one.at_most, Some(one.figure.limit())].map(ratio);
+            let ratios = [one.ratio, one.at_least, one.at_most, Some(one.figure.tolerance())].map(ratio);
             let cells = [Cell::from(one.figure.to_string()), time(one.base), time(one.new)];
             Row::from_iter(cells.into_iter().chain(ratios).chain([answer]))
         });
-        let numbers = ["base", "new", "ratio", "at least", "at most", "limit"].map(Column::number);
+        let numbers = ["base", "new", "ratio", "at least", "at most", "tolerated"].map(Column::number);
         let columns = [Column::text("figure")].into_iter().chain(numbers).chain([Column::text("answer")]);
         let method = format!(
             "In {} of trials, a new cluster of each build got its operations in turns of 0.1 s, with `{}`. The ratio is that of the new build to the base. A \
-             figure passes if its ratio is small, and its limit is ruled out with 95 % confidence.",
+             figure is worse if its ratio is above what is tolerated, and certainly above 1. To pass, it also has to rule out a clearly \
+             higher ratio with 95 % confidence.",
             count(self.speed.pairs, "pair"),
             format::command(&self.load),
         );

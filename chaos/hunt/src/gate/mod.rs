@@ -73,6 +73,8 @@ pub struct Options {
 pub struct Results {
     #[serde(serialize_with = "lossy")]
     pub directory: PathBuf,
+    /// Without secrets.
+    pub command: Vec<String>,
     pub seed: u64,
     /// The store of each build, with its version and settings.
     pub builds: [String; 2],
@@ -107,7 +109,7 @@ pub struct Gate<'a> {
     builds: [Build<'a>; 2],
 }
 
-/// Options of `loadgen run`, as its own record has them.
+/// Arguments as a record has them.
 fn masked(options: Vec<String>) -> Vec<String> {
     let words = stores::arguments::masked(&Vec::from_iter(options.into_iter().map(OsString::from)));
     words.iter().map(|word| word.to_string_lossy().into_owned()).collect()
@@ -146,6 +148,9 @@ impl<'a> Gate<'a> {
             if options.load.is_empty() { LOAD.map(str::to_owned).to_vec() } else { options.load.clone() };
         let results = Results {
             directory,
+            command: masked(Vec::from_iter(
+                std::env::args_os().map(|word| word.to_string_lossy().into_owned()),
+            )),
             seed: options.seed.unwrap_or_else(drawn_seed),
             builds: self.builds.each_ref().map(Build::name),
             scenarios: Vec::new(),

@@ -91,6 +91,7 @@ fn a_base_that_queues_or_fails_does_not_keep_up() {
 fn results(outcome: Outcome, speed: Speed) -> Results {
     Results {
         directory: PathBuf::new(),
+        command: vec!["chaos".to_owned(), "gate".to_owned()],
         seed: 1,
         builds: SIDES.map(str::to_owned),
         scenarios: vec![ScenarioRun::new(SCENARIO, PathBuf::new(), outcome, "its reason", Vec::new())],

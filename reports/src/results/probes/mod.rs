@@ -134,6 +134,11 @@ impl Probes {
         let mut section = Section::default().table(table(points)).facts(facts).notes(found.notes.clone());
         if let Some((_, runs)) = recorded {
             section = section.drawing(crate::html::throughput_curves(&Figures::of(runs), place));
+            let mut probes = runs.columns.iter().flat_map(|column| &column.runs);
+            let manifest = probes.find_map(|run| run.conditions.manifest.as_ref());
+            document.next.extend(
+                manifest.map(|one| Fact::code("rerun", format::command(&one.command)).at(Depth::Page)),
+            );
         }
         document.add(section);
         let all = table(found.probes.iter().map(single));
