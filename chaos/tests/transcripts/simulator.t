@@ -66,15 +66,13 @@ Every output of a failed run names a command that explains it.
   terminal: linearizable What to do
   of-history: linearizable What to do
 
-The summary of a single run is the document of that run, and its JUnit says what was measured.
+The summary of a single run is the document of that run, and its JUnit names the store. A simulation measures no throughput.
 
   $ grep -c 'chaos pack stale' stale.md; grep -o -e '<testsuite name="[a-z]*"' -e '<property name="[a-z_]*"' junit.xml
   1
   <testsuite name="stale"
   <property name="store"
   <property name="started_at"
-  <property name="length_s"
-  <property name="ok_per_s"
 
 A sweep keeps its violation when its output is lost.
 
