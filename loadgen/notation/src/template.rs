@@ -13,34 +13,40 @@ pub enum Piece<'a> {
     Placeholder(&'a str),
 }
 
-/// Splits a template into text and placeholders.
-pub fn pieces(template: &str) -> Vec<Piece<'_>> {
+/// Splits a template into text and placeholders. No piece is empty.
+pub fn pieces(template: &str) -> impl Iterator<Item = Piece<'_>> {
+    let mut rest = template;
+    std::iter::from_fn(move || {
+        let (piece, length) = first_piece(rest)?;
+        rest = &rest[length..];
+        Some(piece)
+    })
+}
+
+/// The piece with which a text begins, and the bytes that it takes there.
+fn first_piece(text: &str) -> Option<(Piece<'_>, usize)> {
     let is_in_name = |byte: &u8| byte.is_ascii_alphanumeric() || b"_-.".contains(byte);
-    let mut pieces = Vec::new();
-    let (mut text_from, mut from) = (0, 0);
-    while let Some(open) = template[from..].find('{').map(|at| from + at) {
-        from = open + 1;
-        let end = from + template[from..].bytes().take_while(is_in_name).count();
-        let is_name = template[from..].starts_with(|first: char| first.is_ascii_lowercase());
-        if !is_name || !template[end..].starts_with('}') || template[..open].ends_with('$') {
-            continue;
-        }
-        if let Some(before) = template[text_from..open].strip_suffix('\\') {
-            pieces.push(Piece::Text(before));
-            text_from = open;
-        } else {
-            pieces.push(Piece::Text(&template[text_from..open]));
-            pieces.push(Piece::Placeholder(&template[from..end]));
-            (text_from, from) = (end + 1, end + 1);
+    let in_braces = text.match_indices('{').find_map(|(open, _)| {
+        let name = &text[open + 1..];
+        let length = name.bytes().take_while(is_in_name).count();
+        let is_name = name.starts_with(|first: char| first.is_ascii_lowercase());
+        (is_name && name[length..].starts_with('}') && !text[..open].ends_with('$'))
+            .then_some((&text[..open], open + length + 2))
+    });
+    match in_braces {
+        None => (!text.is_empty()).then_some((Piece::Text(text), text.len())),
+        Some(("", end)) => Some((Piece::Placeholder(&text[1..end - 1]), end)),
+        Some(("\\", end)) => Some((Piece::Text(&text[1..end]), end)),
+        Some((before, _)) => {
+            let before = before.strip_suffix('\\').unwrap_or(before);
+            Some((Piece::Text(before), before.len()))
         }
     }
-    pieces.push(Piece::Text(&template[text_from..]));
-    pieces
 }
 
 /// The names of the placeholders in a template.
 pub fn names(template: &str) -> impl Iterator<Item = &str> {
-    pieces(template).into_iter().filter_map(|piece| match piece {
+    pieces(template).filter_map(|piece| match piece {
         Piece::Text(_) => None,
         Piece::Placeholder(name) => Some(name),
     })
@@ -48,15 +54,15 @@ pub fn names(template: &str) -> impl Iterator<Item = &str> {
 
 /// The name of the placeholder of which a template consists.
 pub fn whole(template: &str) -> Option<&str> {
-    match pieces(template)[..] {
-        [Piece::Text(""), Piece::Placeholder(name), Piece::Text("")] => Some(name),
+    match first_piece(template)? {
+        (Piece::Placeholder(name), length) if length == template.len() => Some(name),
         _ => None,
     }
 }
 
 /// Replaces each placeholder with its value. One without a value stays as it is.
 pub fn fill(template: &str, value: &dyn Fn(&str) -> Option<String>) -> String {
-    let filled = pieces(template).into_iter().map(|piece| match piece {
+    let filled = pieces(template).map(|piece| match piece {
         Piece::Text(text) => text.to_owned(),
         Piece::Placeholder(name) => value(name).unwrap_or_else(|| format!("{{{name}}}")),
     });

@@ -151,9 +151,9 @@ impl Placeholders {
 
     /// `{target.member}`, if the `output` of `operators.members` at `node` shows the target.
     pub fn member_in(&self, node: usize, output: &str) -> Option<String> {
-        let literal = |name: &str| Some(regex_lite::escape(&self.value(node, name)?));
+        let literal = |name: &str| Some(regex::escape(&self.value(node, name)?));
         let pattern = template::fill(self.file.operators.member_template(), &literal);
-        let found = regex_lite::Regex::new(&pattern).ok()?.captures(output)?;
+        let found = regex::Regex::new(&pattern).ok()?.captures(output)?;
         Some(found.get(1).or(found.get(0))?.as_str().to_owned())
     }
 

@@ -144,7 +144,7 @@ impl<'a> Check<'a> {
         } else {
             r"put a backslash before any of ( ) [ ] { } . * + ? | ^ $ \ that stands for itself; there is no look-around"
         };
-        self.refuse(pattern.text.location(), format!("invalid regular expression: {error}"), advice);
+        self.refuse(pattern.text.location(), invalid_regex(error), advice);
     }
 
     fn client(&mut self) {
@@ -266,4 +266,10 @@ impl<'a> Check<'a> {
     fn port_names(&self) -> Vec<&'a str> {
         self.file.port_list().iter().map(|port| port.name).collect()
     }
+}
+
+/// The library draws the pattern above the reason, and a problem shows its line anyway.
+fn invalid_regex(error: &regex::Error) -> String {
+    let text = error.to_string();
+    format!("invalid regular expression: {}", text.rsplit("error: ").next().unwrap_or(&text))
 }

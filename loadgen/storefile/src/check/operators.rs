@@ -2,7 +2,7 @@
 
 use notation::template;
 use notation::yaml::Spanned;
-use regex_lite::Regex;
+use regex::Regex;
 
 use super::{Check, Scope, Transport};
 use crate::model::{Purpose, Request};
@@ -129,7 +129,7 @@ impl Check<'_> {
             Err(error) => {
                 let advice =
                     r"put a backslash before any of ( ) [ ] { } . * + ? | ^ $ \ that stands for itself";
-                self.refuse(text.location(), format!("invalid regular expression: {error}"), advice);
+                self.refuse(text.location(), super::invalid_regex(&error), advice);
                 true
             }
         }

@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use notation::yaml::{Location, Problem, Variables};
-use regex_lite::Regex;
+use regex::Regex;
 
 use super::Check;
 use super::plausibility::commands;

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use notation::yaml::Spanned;
-use regex_lite::Regex;
+use regex::Regex;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer};
 
@@ -12,7 +12,7 @@ use serde::{Deserialize, Deserializer};
 pub struct Pattern {
     /// The expression as it was written.
     pub text: Spanned<String>,
-    pub(crate) compiled: Result<Regex, regex_lite::Error>,
+    pub(crate) compiled: Result<Regex, regex::Error>,
 }
 
 impl Pattern {

@@ -10,7 +10,7 @@ use storefile::Claim;
 
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition, UNFRAMED};
-use crate::target::{Malformed, NodeStatus, Reply};
+use crate::target::{Malformed, NodeStatus, Reply, value_text};
 use crate::wire::RpcStatus;
 
 /// The answer to an operation that was executed. A codec returns [`Executed::encode`], and its target calls [`decode`].
@@ -53,9 +53,7 @@ pub fn decode(call: &Call, body: &[u8]) -> Result<Reply<'static>, Malformed> {
         (Call::Cas { .. }, b"m") | (Call::Cas { expected: Some(_), .. }, b"a") => Answer::bare_mismatch(),
         (Call::Delete { .. }, b"d" | b"a") => Answer::Deleted { index, existed: body == b"d" },
         (Call::Get { .. }, b"a") => Answer::Read { value: None, index },
-        (Call::Get { .. }, [b'v', value @ ..]) => {
-            Answer::Read { value: Some(String::from_utf8_lossy(value).into_owned()), index }
-        }
+        (Call::Get { .. }, [b'v', value @ ..]) => Answer::Read { value: Some(value_text(value)), index },
         _ => return Err(Malformed("the answer does not fit the operation".to_owned())),
     };
     Ok(Reply { answer, node: "", term: None })

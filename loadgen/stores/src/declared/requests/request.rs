@@ -1,5 +1,6 @@
 //! Writes the HTTP request of an exchange. The value of a placeholder is encoded for its place, so that it stays text there.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use notation::encoding::{self, Encoding};
@@ -38,7 +39,7 @@ pub(super) enum Place {
 
 /// Replaces the placeholders of a template. Fails if one has no value.
 pub(super) fn fill(template: &str, place: Place, values: Values<'_>) -> Result<String, String> {
-    let mut filled = String::with_capacity(template.len());
+    let mut filled = String::new();
     for piece in pieces(template) {
         match piece {
             Piece::Text(text) => filled.push_str(text),
@@ -46,11 +47,16 @@ pub(super) fn fill(template: &str, place: Place, values: Values<'_>) -> Result<S
                 let (name, encodings) = encoding::split(placeholder);
                 let value = values(name).ok_or_else(|| format!("`{{{name}}}` has no value here"))?;
                 let value = encoding::encode(value, &encodings);
-                filled += &match (place, encodings.last()) {
+                let value = match (place, encodings.last()) {
                     (Place::Text, _) | (_, Some(Encoding::Raw)) | (Place::Url, Some(Encoding::Url)) => value,
                     (Place::Url, _) => Encoding::Url.apply(&value),
                     (Place::Pointer, _) => value.replace('~', "~0").replace('/', "~1"),
                 };
+                if filled.is_empty() {
+                    filled = value;
+                } else {
+                    filled += &value;
+                }
             }
         }
     }
@@ -82,28 +88,30 @@ pub(super) fn write(
 ) -> Result<bool, String> {
     let (method, path) = method_and_path(exchange);
     let path = fill(path, Place::Url, values)?;
-    let path = utf8_percent_encode(&path, ESCAPED_IN_PATH);
     let (body, content_type) = body(exchange, values)?;
 
-    let mut headers = vec![("Host", common.host.to_owned())];
-    headers.extend(content_type.map(|kind| ("Content-Type", kind.to_owned())));
-    headers.extend(common.authorization.map(|token| ("Authorization", token.to_owned())));
+    let mut headers = Vec::with_capacity(4);
+    headers.push(("Host", Cow::from(common.host)));
+    headers.extend(content_type.map(|kind| ("Content-Type", kind.into())));
+    headers.extend(common.authorization.map(|token| ("Authorization", token.into())));
     for (name, value) in common.headers.into_iter().flatten().chain(&exchange.headers) {
         headers.retain(|(earlier, _)| !earlier.eq_ignore_ascii_case(name));
-        headers.push((name, fill(value.trim(), Place::Text, values)?));
-    }
-    if !body.is_empty() || !matches!(method, "GET" | "HEAD" | "DELETE") {
-        headers.push(("Content-Length", body.len().to_string()));
+        headers.push((name, fill(value.trim(), Place::Text, values)?.into()));
     }
 
-    out.extend_from_slice(format!("{method} {path} HTTP/1.1\r\n").as_bytes());
+    let mut append = |text: &str| out.extend_from_slice(text.as_bytes());
+    [method, " "].into_iter().chain(utf8_percent_encode(&path, ESCAPED_IN_PATH)).for_each(&mut append);
+    append(" HTTP/1.1");
     for (name, value) in &headers {
-        let value = utf8_percent_encode(value, CONTROLS);
-        out.extend_from_slice(format!("{name}: {value}\r\n").as_bytes());
+        ["\r\n", name, ": "].into_iter().chain(utf8_percent_encode(value, CONTROLS)).for_each(&mut append);
     }
-    out.extend_from_slice(b"\r\n");
-    out.extend_from_slice(body.as_bytes());
-    let closes = |(name, value): &(&str, String)| {
+    if !body.is_empty() || !matches!(method, "GET" | "HEAD" | "DELETE") {
+        append("\r\nContent-Length: ");
+        append(itoa::Buffer::new().format(body.len()));
+    }
+    append("\r\n\r\n");
+    append(&body);
+    let closes = |(name, value): &(&str, Cow<'_, str>)| {
         name.eq_ignore_ascii_case("connection") && value.eq_ignore_ascii_case("close")
     };
     Ok(headers.iter().any(closes))

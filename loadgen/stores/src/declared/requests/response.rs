@@ -1,13 +1,15 @@
 //! Responses as rules see them, and a reader for those of HTTP/1 (RFC 9112), without I/O.
 
 use std::borrow::Cow;
+use std::mem::MaybeUninit;
 use std::sync::Arc;
 
-use httparse::Status;
+use httparse::{ParserConfig, Status};
 use storefile::model::GRPC_CODES;
 use tonic::Code;
 
 use super::grpc::{AnswerType, Message};
+use crate::target::value_text;
 use crate::wire::RpcStatus;
 
 /// Most bytes of the status line and the headers, or of one line of a chunked body.
@@ -21,7 +23,8 @@ const QUOTED_BYTES_MAX: usize = 60;
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Response {
     pub(super) status: u16,
-    headers: Vec<(String, String)>,
+    /// A line `name: value` for each, in one text: a load reads them for every operation.
+    headers: String,
     /// In gRPC, the message, or the text of an error.
     pub(super) body: Vec<u8>,
     /// The type of that message.
@@ -41,7 +44,7 @@ impl Response {
     pub(super) fn of_error(error: RpcStatus) -> Response {
         Response {
             status: error.grpc_code() as u16,
-            headers: error.metadata,
+            headers: error.metadata.iter().map(|(name, value)| format!("{name}: {value}\n")).collect(),
             body: error.message.into_bytes(),
             ..Response::default()
         }
@@ -67,15 +70,17 @@ impl Response {
 
     /// The first header with this name.
     pub(super) fn header(&self, name: &str) -> Option<&str> {
-        let found = self.headers.iter().find(|(one, _)| one.eq_ignore_ascii_case(name));
-        found.map(|(_, value)| value.as_str())
+        self.headers.lines().find_map(|line| {
+            let (one, rest) = line.split_at_checked(name.len())?;
+            rest.strip_prefix(": ").filter(|_| one.eq_ignore_ascii_case(name))
+        })
     }
 
     /// The body; a message as JSON.
     pub(super) fn text(&self) -> Cow<'_, str> {
         match self.message() {
             Some(message) => message.json().unwrap_or_else(|malformed| malformed.to_string()).into(),
-            None => String::from_utf8_lossy(&self.body),
+            None => str::from_utf8(&self.body).map_or_else(|_| value_text(&*self.body).into(), Cow::from),
         }
     }
 
@@ -99,11 +104,11 @@ impl Response {
 
     /// A response of gRPC with its metadata, for people.
     pub(super) fn shown(&self) -> String {
-        let metadata = self
-            .headers
-            .iter()
-            .filter(|(name, _)| !["content-type", "content-length", "date"].contains(&name.as_str()));
-        let metadata: String = metadata.map(|(name, value)| format!("\n{name}: {value}")).collect();
+        let is_usual = |line: &&str| {
+            ["content-type: ", "content-length: ", "date: "].iter().any(|name| line.starts_with(name))
+        };
+        let metadata: String =
+            self.headers.lines().filter(|line| !is_usual(line)).map(|line| format!("\n{line}")).collect();
         self.words() + &metadata
     }
 
@@ -204,9 +209,13 @@ impl Reader {
     }
 
     fn head(&mut self, bytes: &[u8]) -> Result<usize, String> {
-        let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
-        let mut head = httparse::Response::new(&mut headers);
-        let used = match head.parse(bytes) {
+        let mut headers = [const { MaybeUninit::uninit() }; HEADERS_MAX];
+        let mut head = httparse::Response::new(&mut []);
+        let used = match ParserConfig::default().parse_response_with_uninit_headers(
+            &mut head,
+            bytes,
+            &mut headers,
+        ) {
             Ok(Status::Complete(used)) => used,
             Ok(Status::Partial) => return Ok(0),
             Err(httparse::Error::TooManyHeaders) => {
@@ -219,13 +228,12 @@ impl Reader {
         if status < 200 {
             return Ok(used);
         }
-        let header = |header: &httparse::Header<'_>| {
-            let value = String::from_utf8_lossy(header.value);
-            (header.name.to_owned(), value.trim().to_owned())
-        };
         let response = &mut self.response;
         response.status = status;
-        response.headers = head.headers.iter().map(header).collect();
+        response.headers.reserve(used);
+        for header in &*head.headers {
+            response.headers.extend([header.name, ": ", &String::from_utf8_lossy(header.value), "\n"]);
+        }
         response.is_last |= response.lists("connection", "close")
             || (head.version == Some(0) && !response.lists("connection", "keep-alive"));
         self.stage = if self.is_for_head || matches!(status, 204 | 304) {

@@ -10,6 +10,7 @@ use storefile::model::{Decoding, Extraction, Meaning, Purpose, Rule};
 use super::grpc;
 use super::request::{Place, Values, fill};
 use super::response::Response;
+use crate::target::value_text;
 
 /// Why a part of a response cannot be taken.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -62,11 +63,13 @@ pub(super) fn overlooks_error(rule: &Rule, owner: Option<Purpose>, response: &Re
         return false;
     }
     let text = response.text();
-    let has_error = match serde_json::from_str::<Value>(&text) {
-        Ok(json) => {
+    let text = text.trim_start();
+    let has_error = if text.starts_with('{') {
+        serde_json::from_str::<Value>(text).is_ok_and(|json| {
             json["error"].is_object() || json["error"].as_str().is_some_and(|error| !error.is_empty())
-        }
-        Err(_) => text.trim_start().get(..5).is_some_and(|start| start.eq_ignore_ascii_case("error")),
+        })
+    } else {
+        text.get(..5).is_some_and(|start| start.eq_ignore_ascii_case("error"))
     };
     response.status / 100 == 2 && has_error
 }
@@ -186,7 +189,7 @@ fn decoded(text: &str, decoding: Decoding) -> Result<String, String> {
             bytes.ok_or("the text is not hexadecimal")?
         }
     };
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    Ok(value_text(bytes))
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use hosts::security::Secret;
 use super::conversation::Conversation;
 use super::response::{Reader, Response};
 use super::{NO_REQUEST, Shared, Subject};
+use crate::call::Call;
 use crate::wire::{Codec, CodecError, Received, Request, RpcStatus};
 
 /// A socket that ends so soon after a response was not closed for being idle.
@@ -65,6 +66,13 @@ impl Session {
         }
     }
 
+    fn begin(&mut self, number: u64, request: Request, out: &mut Vec<u8>) {
+        let begun = self.shared.begin(request, &self.address).ok_or_else(|| NO_REQUEST.to_owned());
+        let written =
+            begun.and_then(|(subject, conversation)| self.write(number, subject, conversation, out));
+        self.unwritable = written.err();
+    }
+
     /// Appends the current request of an operation, which is then in flight.
     fn write(
         &mut self,
@@ -116,10 +124,11 @@ impl Codec for Session {
     }
 
     fn request(&mut self, number: u64, request: &Request, out: &mut Vec<u8>) {
-        let begun = self.shared.begin(request.clone(), &self.address).ok_or_else(|| NO_REQUEST.to_owned());
-        let written =
-            begun.and_then(|(subject, conversation)| self.write(number, subject, conversation, out));
-        self.unwritable = written.err();
+        self.begin(number, request.clone(), out);
+    }
+
+    fn call(&mut self, number: u64, call: &Call, serializable: bool, out: &mut Vec<u8>) {
+        self.begin(number, Request::of(call, serializable), out);
     }
 
     fn unwritable(&mut self) -> Option<String> {
