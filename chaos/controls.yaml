@@ -1,5 +1,8 @@
 # The table of `chaos controls`: each store in its safest settings. Every built-in scenario that it admits has to give exit code 0, unless
-# its store file refuses it, or it shows a bug that docs/findings.md describes. docs/controls.md has the notation.
+# its store file refuses it, or it shows a bug that docs/results.md describes. .github/CONTRIBUTING.md has the notation.
+#
+# The table holds for the versions that `.ci/measure` installs on Debian 12. Patroni's `leader-kill` can fail although the store keeps its
+# guarantees: a restarted primary may be cut off before it has a synchronous standby, and then no node is promoted.
 format: 2
 stores:
   - target: raft

@@ -1,7 +1,18 @@
-# The patterns of the generator: episodes as a scenario has them, with choices. docs/extending.md explains these.
+# The patterns of the generator: episodes as a scenario has them, with choices.
 #
 # A pattern is a situation in which replicated stores have failed. It names roles and multiples of T, and nothing of one store. A run leaves
-# out the choices that its store, size or place does not offer.
+# out the choices that its store, size or place does not offer. Add a pattern only if the rule `follow_up` in steps.yaml does not reach
+# the situation.
+#
+#   kill|pause             one of the words; `-` leaves the field out
+#   1T..3T                 a number in that range, log-uniform
+#   one-of: [x, y]         one of the values; `~` leaves the item out
+#   the role half          as many followers as a minority has nodes, so that a pattern for three nodes fits five and seven
+#   the role leading-half  the leader, and so many followers that together they are a minority
+#   the role d             a node of the minority that may be damaged
+#
+# These files are compiled in. A build with planted bugs takes files of the same names from the directory in WHITEWATER_GENERATOR instead,
+# so that `chaos mutants` can score a variant without a build.
 
 # A leader is deposed, and does not know it.
 

@@ -1,4 +1,4 @@
-# What the generator of episodes draws once for a run. docs/extending.md explains the choices.
+# What the generator of episodes draws once for a run. The head of patterns.yaml explains the choices.
 
 sizes: [3, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 4, 4, 2, 2, 1, 7, 7]
 

@@ -1,4 +1,4 @@
-# What the generator makes its free episodes of. docs/extending.md explains the choices.
+# What the generator makes its free episodes of. The head of patterns.yaml explains the choices.
 
 # An episode keeps the roles that its steps name.
 roles:

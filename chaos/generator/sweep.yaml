@@ -1,4 +1,4 @@
-# What a hunt on processes adds to the runs of runs.yaml. docs/extending.md explains the choices.
+# What a hunt on processes adds to the runs of runs.yaml. The head of patterns.yaml explains the choices.
 
 # It begins with runs of this size and with these clients, until it has done each of the episodes below. One run has at most so many, and
 # a later run begins with the few that were done least.
