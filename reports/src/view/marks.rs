@@ -1,4 +1,14 @@
 //! Where the findings of a run lie on its timeline.
+//!
+//! | finding | mark |
+//! |---|---|
+//! | one with a proof | a line at the operation that completes the proof; further cases have none |
+//! | lost writes | a line at the first read that missed the write of the proof, and bars where lost writes were acknowledged, unless the verdict doubts some of these losses |
+//! | a missed deadline | a bar for the whole wait, including the time that was allowed |
+//! | a crash, or an invariant that stopped the run | a line where the run noticed it |
+//! | nodes that do not converge or serve in the end | a bar for the time after the load |
+//!
+//! A finding without a recorded time, such as a missed latency limit, is only named above the charts.
 
 use record::periods::{Period, PeriodKind};
 use record::{CheckName, CheckStatus, Nanos, format};

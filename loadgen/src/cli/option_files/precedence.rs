@@ -2,6 +2,16 @@
 //!
 //! A limit on the load holds until another option replaces that same limit. If its own option cannot stay, another one takes it over, or
 //! the command is refused. Any other setting that is left out gets a warning, unless the same option is given.
+//!
+//! | limit in the file | what replaces it | what happens otherwise |
+//! |---|---|---|
+//! | the rate | `--rate`, `--stages`, `--rates` or `--max-rate`; `--closed` asks for none | `search` takes it as `--max-rate` |
+//! | the clients, or the operations in flight | `--clients`; in an open loop also `--max-in-flight` | each of the two stands in for the other |
+//! | the number of operations | `--operations`; `--until-stopped` asks for none | it holds beside a duration, and `coordinate` refuses it |
+//! | the duration | `--duration` or `--stages`; `--until-stopped` asks for none | it holds beside a number of operations |
+//!
+//! The limits of a YCSB file that an option file names hold even if another workload is chosen. `search` and `sweep` take no number of
+//! operations. A file's duration is that of each probe of `sweep`, and has no effect on `search`.
 
 use clap::{Arg, Command};
 
