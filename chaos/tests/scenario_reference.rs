@@ -6,10 +6,38 @@ use serde_json::Value;
 
 const HEAD: &str = "# Scenario reference
 
-Every field of a [scenario](scenarios.md). [Faults](faults.md) explains targets and timing, and [Checks](checks.md) the verdict.
+This page lists every field of a scenario, and ends with [what is possible where](#what-is-possible-where).
+[Write a scenario](scenarios.md) shows how the fields work together. Top-level keys that begin with `x-` are ignored, so you can put YAML
+anchors there.
 
 <!-- Generated from `chaos schema`: edit the doc comments in chaos/scenario/src, and run `UPDATE_GOLDEN=1 cargo test -p chaos`. -->
 ";
+
+const TAIL: &str = "
+## What is possible where
+
+A scenario runs if its store, its engine and the place of its nodes each offer all that it needs. Otherwise `chaos` refuses it before
+anything starts, with exit code 2, and `chaos validate` tells you so without a run. Defaults and a plain `faults: random` use only what is
+offered.
+
+* **Operations on files** are what needs the [tracer](fault-models.md) even on `raft`: a fault `on` such an operation, `model: ext4`,
+  `short-write`, and the fields `operations`, `files`, `count` and `evict`.
+* **A store file** offers only [what it describes](own-store.md#what-a-pass-leaves-out). The store `command` needs `{data}` among its
+  arguments for `power-loss`, `backup-restore` and `disk`.
+* **A store may refuse a fault** that is possible, but would say nothing about it. Such a fault runs only with `--strict`.
+* **Other hosts** are [SSH hosts, containers and pods](machines.md) in which the run starts the nodes. There, `bit-flip`,
+  `misdirected-write`, `transfer` and `snapshot` are for `raft` only, and UDP ports are refused.
+* **External** clusters [are running already](drills.md). They refuse `--node-arg`, and most settings under `with`.
+* **The simulator** refuses `--node-arg`, and takes [five settings](scenarios.md#the-simulator).
+
+";
+
+/// The test in `scenario/src/file/admit/matrix.rs` generates what follows this line, from declarations that are private to its package.
+const MATRIX: &str =
+    "<!-- Generated from the declarations: UPDATE_GOLDEN=1 cargo test -p scenario matrix -->\n";
+
+/// The head of a table of fields.
+const FIELDS: &str = "| field | type | default | meaning |\n|---|---|---|---|";
 
 /// The definitions that are parts of a scenario, in the order of the page.
 const PARTS: [&str; 12] = [
@@ -29,6 +57,10 @@ const PARTS: [&str; 12] = [
 
 /// The fields that faults share. They are described once.
 const COMMON: [&str; 7] = ["at", "for", "every", "times", "when", "until", "of"];
+
+/// The fields that only some faults share, each with a fault that has it. They are described once too.
+const REPEATED: [(&str, &str); 4] =
+    [("links", "Latency"), ("programs", "Kill"), ("release", "Kill"), ("settings", "Kill")];
 
 /// The elements of an array; none if it is absent.
 fn elements(array: &Value) -> &[Value] {
@@ -132,7 +164,11 @@ impl<'a> Page<'a> {
         if names.is_empty() {
             return;
         }
-        self.paragraph("| field | type | default | meaning |\n|---|---|---|---|");
+        self.paragraph(FIELDS);
+        self.rows(object, names);
+    }
+
+    fn rows(&mut self, object: &Value, names: &[&str]) {
         for name in names {
             let field = &object["properties"][name];
             let is_required = elements(&object["required"]).iter().any(|required| required == name);
@@ -154,17 +190,32 @@ impl<'a> Page<'a> {
         self.fields(object, &field_names(object));
     }
 
+    /// Whether the section on common fields says all about this field of a fault.
+    fn is_repeated(&self, fault: &Value, field: &str) -> bool {
+        if field == "target" {
+            return elements(&fault["required"]).iter().any(|required| required == field);
+        }
+        REPEATED.iter().any(|&(name, other)| {
+            name == field && fault["properties"][name] == self.defined(other)["properties"][name]
+        })
+    }
+
     /// Describes the faults, and returns the definitions that this covers.
     fn faults(&mut self) -> Vec<&'a str> {
         self.paragraph("## Faults");
         self.paragraph(&description(self.defined("Faults")));
         self.paragraph(
-            "That is `faults: [kill: { … }, …]`, `faults: random`, `faults: { random: [KIND, …] }` with [these kinds](#random-kind), or [`faults: { episodes: 3 }`](episodes.md#drawn-episodes).",
+            "That is `faults: [kill: { … }, …]`, `faults: random`, `faults: { random: [KIND, …] }` with [these kinds](#random-kind), or [`faults: { episodes: 3 }`](scenarios.md#drawn-episodes).",
         );
         let timed = self.defined("Kill");
         self.paragraph("### Common fields");
         self.paragraph("Each fault has these fields, unless its section says otherwise.");
         self.fields(timed, &COMMON);
+        self.paragraph("Most faults also require a [`target`](#target), and some take the following fields. Their sections say so.");
+        self.paragraph(FIELDS);
+        for (field, fault) in REPEATED {
+            self.rows(self.defined(fault), &[field]);
+        }
         let mut described = vec!["Faults", "Fault"];
         for choice in elements(&self.defined("Fault")["oneOf"]) {
             let name = choice["required"][0].as_str().unwrap();
@@ -177,6 +228,11 @@ impl<'a> Page<'a> {
             self.paragraph(&description(choice));
             let mut own = field_names(fault);
             own.retain(|field| !is_shared(field));
+            let (repeated, own): (Vec<&str>, Vec<&str>) =
+                own.into_iter().partition(|field| self.is_repeated(fault, field));
+            if !repeated.is_empty() {
+                self.paragraph(&format!("Takes {}.", quoted(repeated)));
+            }
             self.fields(fault, &own);
             let mut lacking =
                 COMMON.into_iter().filter(|field| fault["properties"][field].is_null()).peekable();
@@ -216,7 +272,7 @@ impl<'a> Page<'a> {
         let others = quoted(names.filter(|name| steps.iter().all(|(step, _)| step != name)));
         self.paragraph(&format!(
             "That is `KIND: {{ … }}`, for any [kind of fault](#faults) except {others}. The fields below take the place of the fault's \
-             timing, `target` and `on`; [Episodes](episodes.md#steps) explains them. In its other fields, a duration may be any \
+             timing, `target` and `on`; [Episodes](scenarios.md#episodes) explains them. In its other fields, a duration may be any \
              [time](#time), and a target any [nodes](#nodes)."
         ));
         self.fields(plain, &shared);
@@ -267,13 +323,16 @@ fn reference(schema: &Value) -> String {
     for (name, definition) in types {
         page.value_type(name, definition);
     }
-    page.text
+    page.text + TAIL
 }
 
 #[test]
 fn the_reference_describes_every_field() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/scenario-reference.md");
-    testkit::golden(path, &reference(&scenario::Scenario::schema()));
+    let fields = reference(&scenario::Scenario::schema());
+    let page = std::fs::read_to_string(path).unwrap();
+    let (_, tables) = page.split_once(MATRIX).unwrap();
+    testkit::golden(path, &[fields.as_str(), MATRIX, tables].concat());
 }
 
 #[test]

@@ -73,12 +73,15 @@ fn every_field_has_a_description() {
 
 #[test]
 fn the_manual_lists_every_fault() {
-    let manual = include_str!("../docs/faults.md");
-    let (table, _) = manual.split_once("\n## ").unwrap();
-    let table: String = table.lines().filter(|line| line.starts_with('|')).collect();
+    let manual = include_str!("../docs/scenarios.md");
+    let table: String = manual
+        .lines()
+        .skip_while(|line| !line.starts_with('|'))
+        .take_while(|line| !line.is_empty())
+        .collect();
     let mut missing = names_of("Fault");
     missing.retain(|name| !table.contains(&format!("`{name}`")));
-    assert!(missing.is_empty(), "add to the first table of chaos/docs/faults.md: {missing:?}");
+    assert!(missing.is_empty(), "add to the first table of chaos/docs/scenarios.md: {missing:?}");
 }
 
 #[test]

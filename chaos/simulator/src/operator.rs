@@ -1,5 +1,9 @@
 //! Runs the [operator of real runs](engine::operator) in simulated time. Its tasks are futures, which are polled whenever one of their calls
 //! has a result or one of their timers is due.
+//!
+//! Between faults it adds, moves and removes learners named `spare-N`, which are never started. So every fault meets a membership change,
+//! although the voters stay the same. A leader that seems to be cut off may be asked to add a node named `doomed-N`, which its successor
+//! has to undo.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -1,6 +1,9 @@
 //! `command`: runs a program of the user on this machine, such as a cloud's call for a failover, and perhaps one that heals.
 //!
 //! Nobody knows what it does. What the cluster shows meanwhile is its proof.
+//!
+//! A command is cut short at its `timeout`, at an interrupt, and if `chaos` is killed. What it leaves running when it ends is spared, so
+//! a `heal` may start a server. Its arguments and its output may hold secrets, so outputs, records and packed runs name only its program.
 
 use std::time::Duration;
 

@@ -1,4 +1,10 @@
 //! `remove`: an original member leaves the cluster, and a node with empty data takes its place.
+//!
+//! The removed process keeps running for the length of the fault, and clients still reach it. Its replacement has the same links and the
+//! same name in the report.
+//!
+//! A request to `via` is sent once, past all partitions, and nothing waits for the answer. If `raft` drops it, the member stays. Other
+//! stores may still forward it later, so on these the run always completes the removal.
 
 use judge::fault::{NodeEffects, Process};
 

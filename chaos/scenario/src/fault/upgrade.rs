@@ -1,4 +1,8 @@
 //! What `kill`, `stop` and `rolling-restart` share: a node may come back with other settings or other programs.
+//!
+//! In the configuration files of the node, only the lines that depend on the change are replaced, since a store may have rewritten
+//! others. With kinds of nodes, a version counts only for a node whose own program, arguments or files have changed. If the settings
+//! change what the store guarantees, each answer is held to those of its node at that time, or of its leader if they are weaker.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -1,4 +1,7 @@
 //! `clock_rate`: the clocks of all nodes run faster than real time, so that the timeouts of the store take less of it.
+//!
+//! A clock fault in such a run deviates from the fast clock. Patroni does not work on one: it compares the time in its PID file with the
+//! start of the process in `/proc`, which the tracer does not change.
 
 use storefile::model::Episodes;
 

@@ -1,4 +1,9 @@
 //! `workload.groups`: clients that stay with a node or follow the leader, each group with its own operations, keys and pace.
+//!
+//! An overloaded store must not look like one that is stuck. So a pool has fewer concurrent writes after timeouts, and all pools write
+//! less while a node answers no reads. A node that does not answer keeps getting reads, so a paused leader finds some when it resumes.
+//!
+//! With `retries: 0`, each attempt is an operation with a value of its own, so a refused write that is read later is a direct proof.
 
 use std::borrow::Cow;
 use std::fmt;

@@ -1,6 +1,6 @@
 //! Estimates the memory of a run, which keeps its history and the samples of its nodes until it has checked them.
 //!
-//! The sizes include what the checks build. They are rounded up until their sum is above the peaks in `chaos/docs/measurements/costs.md`,
+//! The sizes include what the checks build. They are rounded up until their sum is above the peaks in `chaos/docs/results.md`,
 //! and the test `slow_the_estimate_holds_for_real_runs` keeps it there. Those of the workloads beside the load follow from their types,
 //! not from runs.
 

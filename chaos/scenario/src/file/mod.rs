@@ -4,7 +4,7 @@
 //! mistake is rejected with line, column, the line itself and the allowed values. [`Scenario::expand`] turns the list
 //! of faults into single injections, ordered by time.
 //!
-//! This example has most fields, but not every kind of fault: see [`Fault`]. `chaos/docs/episodes.md` explains `episodes`, `background`
+//! This example has most fields, but not every kind of fault: see [`Fault`]. `chaos/docs/scenarios.md` explains `episodes`, `background`
 //! and `failover_time`.
 //!
 //! ```yaml

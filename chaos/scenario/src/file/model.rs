@@ -236,10 +236,10 @@ pub struct Checks {
     /// No term has two leaders.
     pub one_leader_per_term: bool,
     /// All nodes reach the same state within this time after the load. The default depends on the store and on the episodes: see
-    /// the page Deadlines.
+    /// the page "Read a verdict".
     pub converges: Within,
     /// While a majority of the nodes is available, also during a fault, a write succeeds within this time. The default depends on the store
-    /// and on the episodes: see the page Deadlines.
+    /// and on the episodes: see the page "Read a verdict".
     pub recovers_within: Within,
     /// What each node has to show when the suite asks it. The default is `all`, or `clients` for a store file without `correct-adapter`.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -2,7 +2,7 @@
 //!
 //! A folder implements [`Workload`]: its fields in a scenario, its clients, its history, its trial for the doctor, and its checks. Scenarios,
 //! the schema, admission, hunts, the doctor, the record and the three rules pick it up from the list below, as a [`Kind`].
-//! `chaos/docs/extending.md` has the recipe.
+//! `.github/CONTRIBUTING.md` has the recipe.
 //!
 //! This module knows no scenario: what it needs of one is in the `Plan`.
 

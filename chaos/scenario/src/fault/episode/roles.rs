@@ -1,4 +1,11 @@
 //! Binds the roles of an episode to nodes, and finds the nodes of a step.
+//!
+//! A role such as `follower` gets a node that has no other role. If the store reports no roles, or has no leader at that moment, the seed
+//! chooses a node.
+//!
+//! `previous.target` is the target of the step that ended last, and also stands in for a role that the episode before did not have. Of a
+//! group, the seed chooses one node, and the first episode of a run gets a random one. An inherited node gets no second role: if it
+//! happens to lead, a role with the value `leader` gets a random other node.
 
 use std::collections::BTreeMap;
 

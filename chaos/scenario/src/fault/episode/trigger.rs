@@ -1,4 +1,8 @@
 //! What starts or ends a step: an event such as `restart of a`, a condition such as `follower_lag > 100`, or an operation on a file.
+//!
+//! On real processes, events are seen from outside. An election shows when the new leader acknowledges a write, or only in polls if
+//! followers forward writes. A snapshot shows when a node receives far more bytes than the others, so a node that is sent much of the log
+//! counts too. A restart shows when the node responds on its ports, or meets `node.ready`.
 
 use std::borrow::Cow;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! Checks that `chaos/docs/matrix.md` says what the declarations say. `UPDATE_GOLDEN=1` rewrites its tables.
+//! Checks that the last tables of `chaos/docs/scenario-reference.md` say what the declarations say. `UPDATE_GOLDEN=1` rewrites them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -11,7 +11,7 @@ use crate::store::{Capability, Store};
 use crate::testbed::Engine;
 use crate::workloads::KINDS;
 
-/// The line of the page after which everything is generated.
+/// The line of the page after which this test generates everything. `chaos/tests/scenario_reference.rs` generates the rest.
 const MARKER: &str =
     "<!-- Generated from the declarations: UPDATE_GOLDEN=1 cargo test -p scenario matrix -->\n";
 
@@ -126,14 +126,15 @@ fn tables() -> String {
 
     row("simulator", |store| Engine::Sim.runs(store));
     format!(
-        "\n## Faults by store\n\n{by_store}\n## Faults by place and engine\n\n{by_site}\n## Places and engines by store\n\n{places}"
+        "\n### Faults by store\n\n{by_store}\n### Faults by place and engine\n\n{by_site}\n### Places and engines by store\n\n{places}"
     )
 }
 
 #[test]
 fn the_page_has_the_tables_of_the_declarations() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/matrix.md");
+    let tables = tables();
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/scenario-reference.md");
     let page = std::fs::read_to_string(&path).unwrap();
     let (head, _) = page.split_once(MARKER).unwrap();
-    testkit::golden(path, &[head, MARKER, &tables()].concat());
+    testkit::golden(path, &[head, MARKER, &tables].concat());
 }

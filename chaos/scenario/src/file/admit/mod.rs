@@ -8,8 +8,8 @@
 //! | a place | the capabilities that it offers | [`Site::offers`] |
 //! | an engine | the stores that it runs; the simulator also its settings | [`Engine::runs`], [`simulator::SIMULATED_SETTINGS`] |
 //!
-//! `chaos/docs/matrix.md` is generated from these declarations. The linter reports [the refusals of the store](by_store) with their
-//! lines, so a scenario that was parsed has none.
+//! The last tables of `chaos/docs/scenario-reference.md` are generated from these declarations. The linter reports
+//! [the refusals of the store](by_store) with their lines, so a scenario that was parsed has none.
 
 #[cfg(test)]
 mod matrix;

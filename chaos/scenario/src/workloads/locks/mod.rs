@@ -1,4 +1,4 @@
-//! `workload.locks`: clients that compete for locks. `chaos/docs/locks.md` is the manual.
+//! `workload.locks`: clients that compete for locks. `chaos/docs/scenarios.md` is the manual.
 
 mod checks;
 mod clients;

@@ -1,5 +1,8 @@
 //! The clients start their transactions at the same moments: at an even rate, hardly any would overlap. None is repeated, since a retry
 //! with the same elements would hide a read of the attempt that failed.
+//!
+//! A store that promises no real-time order may give a final read an old snapshot, which would look like a loss. On such a store, each
+//! final read therefore follows an append to its key.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

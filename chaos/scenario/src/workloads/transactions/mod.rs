@@ -1,4 +1,4 @@
-//! `workload.transactions`: clients that run transactions on lists. `chaos/docs/transactions.md` is the manual.
+//! `workload.transactions`: clients that run transactions on lists. `chaos/docs/scenarios.md` is the manual.
 
 mod checks;
 mod cleanup;

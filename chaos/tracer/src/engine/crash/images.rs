@@ -2,6 +2,10 @@
 //!
 //! An image has the files as the node saw them, and what was unsynced. A state is built from it only when it is tried, and a file that has
 //! not changed is shared with the image before. So the space grows with the points, and not with their states.
+//!
+//! A store repeats most operations thousands of times. So of each pair of consecutive operations on kinds of files, only the first three
+//! occurrences get an image, and then the 8th, the 64th, the 512th and so on. During the first start of a node no file is torn: hardly
+//! any store survives that, and no write is acknowledged yet.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};

@@ -1,4 +1,6 @@
 //! Records the changes of names, until they are durable.
+//!
+//! A removed or replaced file has to come back as the same inode. For that, the tracer keeps hard links in a directory beside the data.
 
 use std::fs::{self, File, Metadata};
 use std::io;

@@ -1,4 +1,8 @@
 //! Decides when the steps of one run of an episode begin and end, and which nodes they hit.
+//!
+//! A `kill` that is `after` a cut should leave the cluster no time to repair itself, so it comes just before the cut is healed. Steps
+//! that are due at the same moment follow each other in this order: nodes are restarted and resumed; crashes, pauses and cuts begin;
+//! other faults end. No step waits for a kill, a stop or a restart to finish, so it can hit a node that is still starting.
 
 mod breakpoints;
 mod orders;

@@ -1,4 +1,8 @@
 //! The checks of locks. `safety` and `expiry` find the [`Case`]s. All times are those of the clients, whose clock no fault touches.
+//!
+//! A fault of a clock excuses an early or late expiry only if its node has answered one of the operations in the proof, or has led
+//! between them. Healing a jump is a jump in the other direction, and counts too. A rollback excuses a second holder or a stale token if
+//! it lies between the two grants.
 
 mod deadlines;
 mod expiry;

@@ -1,4 +1,7 @@
 //! `lost_appends`: the final reads have every acknowledged append.
+//!
+//! This is a check of its own because `isolation` may not see a loss: without real-time order, the lost append can count as the last
+//! transaction of all.
 
 use analysis::timeline::{Excuse, Rollback, Standing, cited};
 use checker::transactions::History;
