@@ -2,6 +2,7 @@
 #
 # The output of an example is not written here: the test gets it from the program. `record` is a file of `chaos/records`, which `alter` may
 # change first. `scenario` runs in the simulator with the planted `bug`, with the first seed from `seed` on that shows the failure.
+# `limits` has the exceptions of a check that change how far a user can trust its result. No other page repeats them.
 
 - heading: Verdicts
   sections:
@@ -12,7 +13,7 @@
     example: { record: etcd/old-reads, about: A leader of etcd 3.4.23 was paused and replaced. It then answered a read from its old state. }
     advice:
     - Look up the check that the verdict names.
-    - Follow [Reporting a violation](reporting.md), which rules out other causes, and says which files to send.
+    - Follow [After a failure](failures.md), which rules out other causes, and says which files to send.
   - name: liveness-violation
     meaning: >-
       No wrong answer was seen. But enough nodes were up and connected, and the store still did not serve within its deadline. Or a node
@@ -21,7 +22,7 @@
     advice:
     - Look up the check that the verdict names.
     - Open the timeline of the report. If the store never came back, read the logs of its nodes.
-    - If the store was only slow, [raise the deadline](deadlines.md#which-limit-to-raise).
+    - If the store was only slow, [raise the deadline](verdicts.md#deadlines).
   - name: inconclusive
     meaning: >-
       A run that could not have noticed a bug is never a pass. Usually a fault had no effect, the clients sent too little, or the test machine
@@ -30,7 +31,7 @@
     example: { record: etcd/fault-without-effect, about: The only fault waited for a term that never came. }
     advice:
     - Read the rest of the first lines. They name the check that could not decide, and the reason.
-    - Change the scenario as [the table of reasons](checks.md#inconclusive-runs) says, and run it again. Give [a hunt](hunting.md#verdict) more time.
+    - Change the scenario as [the table of reasons](verdicts.md#inconclusive-runs) says, and run it again. Give [a hunt](hunting.md#the-verdict) more time.
     - If the reason is a stall, stop other work on the machine, or add `--jobs 1`.
   - name: allowed-anomaly
     meaning: >-
@@ -48,7 +49,7 @@
       about: The command of a store names a program that is not installed.
       process: "{ name: mine, duration: 5s, cluster: { nodes: 1, target: { command: [my-store, '{port}'] } } }"
     advice:
-    - Find the message in [When it cannot run](cannot-run.md).
+    - Find the message in [When it cannot run](failures.md#when-it-cannot-run).
     - For your own store, `chaos doctor FILE` tries the store file step by step.
   - name: interrupted
     meaning: >-
@@ -56,7 +57,7 @@
       so a lost write may have gone unnoticed. If a violation had been found by then, the verdict would be that violation.
     example: { record: etcd/interrupted, about: Ctrl-C came during a partition. }
     advice:
-    - Repeat the run with the command after `rerun:`. A hunt [goes on](hunting.md#stop-and-resume) with `--resume`.
+    - Repeat the run with the command after `rerun:`. A hunt [goes on](hunting.md#long-runs) with `--resume`.
 
 - heading: What clients saw
   sections:
@@ -72,13 +73,19 @@
     - Find that node in the timeline of the page. If it was a deposed leader, look at how the store confirms its leadership before a read.
     - If the store does not promise linearizable reads, say so [in its store file](verdicts.md#what-a-store-file-allows).
     - If the search gave up, the check is inconclusive. Give it more steps with `chaos check RUN --budget STEPS`.
+    limits:
+    - In a store that may return stale values, a read still has to return a value that was written before the read ended, and the final
+      reads must not be stale.
+    - >-
+      On ZooKeeper and Galera, one more client reads in the store's strongest way, and is never excused for a stale read. So does one on
+      Redis, Valkey and PostgreSQL with `reads: serializable`.
   - name: linearizable_writes
     meaning: >-
       A store may return old values, and still has to put its writes into one order. So this check leaves out the reads that may be stale,
       and checks the other operations like [`linearizable`](#linearizable).
     example: { record: nats/lost-updates, about: In NATS 2.9.10 two swaps from the same revision both succeeded. }
     advice:
-    - Read the proof. Stale reads do not explain it, so treat it as a bug in the path of writes, and [report it](reporting.md).
+    - Read the proof. Stale reads do not explain it, so treat it as a bug in the path of writes, and [report it](failures.md).
   - name: monotonic_reads
     meaning: >-
       ZooKeeper and NATS may answer from a node that lags. But one client that stays with one node must not see time go back: after it has
@@ -100,6 +107,12 @@
     - Compare the time of the first lost write with the faults in the timeline.
     - After a power loss, look for an acknowledgement before the sync. After a failover, look for one before a majority had the write.
     - If the store may lose writes with these settings, say so [in its store file](verdicts.md#what-a-store-file-allows).
+    limits:
+    - A loss is noticed only if its key is read before it is overwritten. With `fresh_keys` in the workload, a share of the writes goes to
+      keys that are never overwritten.
+    - If a store reports no index, the run assumes that a node lags for 15 s after its fault. A loss that only this assumption explains is
+      inconclusive.
+    - If Redis has evicted keys by its `maxmemory-policy`, a loss is inconclusive.
   - name: index_order
     meaning: >-
       Many stores return a log index or a revision with each response. A write is acknowledged with index 1404, and a read that begins later
@@ -124,6 +137,18 @@
     advice:
     - If the store may execute a request that it answers in this way, give that rule an unknown outcome.
     - If the rule is right, [write `trust_errors` into the store file](verdicts.md#trust-the-adapter). The finding is then a violation.
+    limits:
+    - After a violation, the history is checked again without the answers that may have been misread. If the violation remains, it is
+      reported.
+    - >-
+      These are the answers that `trust_errors` vouches for: a `fail` or `mismatch` that other operations contradict, an `absent` between
+      two reads of the same value, and an `ok` for a compare-and-swap that overwrote a concurrent write without any fault.
+    - >-
+      These stay in doubt even then: a value that does not begin like any that was written, a body that a fault may have cut short, and ten
+      unread writes that a node acknowledged while it was down or paused.
+    - An error that no rule matches has an unknown outcome. But a rule that takes an error for `ok` looks exactly like a lost write, and the
+      verdict can only warn of that.
+    - While a client program is broken, an outage is not held against the store.
   - name: watches
     meaning: >-
       A client watches all keys, and resumes at another node when its stream breaks. The check fails if it misses a change, gets one twice,
@@ -134,6 +159,11 @@
     advice:
     - If [`lost_writes`](#lost_writes) has failed too, begin there, because a lost write also contradicts a watch.
     - Otherwise look whether the watch had just moved to another node, and whether that node was installing a snapshot.
+    limits:
+    - If the store's manual allows a rollback in the run, watches and scans are checked only up to the first one, because the store may then
+      use an index again.
+    - A watch of all keys that has received nothing at all makes the run inconclusive. For etcd, `prev_kv`, `count` and `version` are not
+      checked.
   - name: scans
     meaning: >-
       A client reads all keys page by page, each page at another node. The check fails if the result lacks a key, mixes two moments, or is
@@ -143,6 +173,8 @@
       about: A single etcd 3.4.16 acknowledged writes while its sync was stalled. Then the power was cut.
     advice:
     - If [`linearizable`](#linearizable) has failed too, begin there. Otherwise the bug is likely in range reads or in their paging.
+    limits:
+    - For keys that are not in the history, such as those of locks and transactions, only their range and their order are checked.
   - name: exactly_once
     meaning: >-
       A client gets no answer, and sends the same write again with the same number in its session. The store has to recognise it, and repeat
@@ -150,6 +182,8 @@
     example: { bug: M44, scenario: episodes, flags: --evidence service --rate 200 --duration 15s, seed: 4 }
     advice:
     - Look between the two attempts for a change of the leader, a restart or a snapshot. Sessions have to survive all three.
+    limits:
+    - In a store without indexes, a write that is applied twice fails `watches` or `linearizable` instead.
   - name: operator_answers
     meaning: >-
       The reference store answers that a member was added, and a later list of members lacks it. The check also fails if a refused request
@@ -157,17 +191,27 @@
     example: { bug: M19, scenario: newcomers, flags: --rate 100, seed: 1 }
     advice:
     - Find the two answers in `answers.jsonl` of the run folder, and look for a restart or a change of the leader between them.
+    limits:
+    - This check is only for the reference store. The `operators` of a store file are judged by their effect alone.
 
 - heading: Locks and transactions
   sections:
   - name: mutual_exclusion
     meaning: >-
       One owner gets a lock for 2 s, and another gets the same lock 1 s later, before the first has released it. Both now believe that they
-      hold it. An owner counts as [a holder](locks.md#who-holds-a-lock) only for the time in which it can be sure of that.
+      hold it. An owner counts as a holder only for the time in which it can be sure of that.
     example: { record: etcd/lease-drift, about: The clock of etcd's leader ran three times as fast. Its manual allows the result. }
     advice:
-    - Look for a clock fault or a failover between the two grants. Many stores [allow a second holder](locks.md#allowed-anomalies) then.
+    - Look for a clock fault or a failover between the two grants. Many stores allow a second holder then.
     - If two holders would do harm in your application, let the protected resource check a fencing token.
+    limits:
+    - An owner holds a lock from the grant until one TTL after its request, less a margin of 1 % and 10 ms, or until it begins the release.
+      A request with an unknown outcome gives it nothing.
+    - >-
+      If the store allows `early-expiry`, a second holder is excused when the TTL was over by a clock that a fault has put forward. If it
+      allows `lost-writes`, a rollback between the two grants excuses it. `checks: { mutual_exclusion: true }` forbids both.
+    - The checks of locks are inconclusive with fewer than five grants or five refusals, if five renewals were tried and none succeeded, or
+      if the store's answers stop early.
   - name: fencing_tokens
     meaning: >-
       A resource refuses a holder whose token is lower than one that it has seen. That protects it only if tokens grow. The check fails if a
@@ -181,11 +225,18 @@
   - name: lock_expiry
     meaning: >-
       An owner abandons a lock with a TTL of 4 s, and 6 s later the store still refuses it to others. That is a liveness violation. An
-      election or an outage [extends the deadline](locks.md#when-a-lock-has-to-be-free).
+      election or an outage extends the deadline.
     example: { record: etcd/lease-jump, about: The clock of etcd 3.4.23 jumped back by 10 s. }
     advice:
     - Look for a clock fault. A store that measures a TTL by the wall clock keeps locks too long after a jump back.
     - If the store only removes expired locks now and then, raise `locks.grace` in its store file.
+    limits:
+    - A lock has to be free once its last TTL and the store's `grace` are over. Only time with a quorum counts, and after an election the
+      lock gets two TTLs again.
+    - Only a refusal of the lock can miss the deadline; errors and timeouts never do. A request with an unknown outcome may take effect
+      later, and so explain a refusal.
+    - If the store allows `late-expiry`, a miss is excused by as much as a fault has put a clock back.
+    - The check is inconclusive unless some lock was abandoned and then granted again.
   - name: isolation
     meaning: >-
       Two transactions each read a list that the other appends to, and neither sees the other's append. Each must then come before the other,
@@ -194,7 +245,11 @@
     example: { record: postgres/write-skew, about: PostgreSQL ran at an isolation level that permits write skew. }
     advice:
     - Open the report, which draws the transactions of the cycle and the dependencies between them.
-    - To try another model on the same run, use `chaos check RUN --isolation MODEL`. [Transactions](transactions.md#checks) has the rules.
+    - To try another model on the same run, use `chaos check RUN --isolation MODEL`.
+    limits:
+    - A rollback that the store's manual allows may drop transactions, but only whole ones.
+    - PostgreSQL does not promise real-time order, so a stale read is an allowed anomaly unless you demand `strict-serializable`.
+    - The check is inconclusive with too few commits, if writing transactions stop early, or if none overlapped on a key.
   - name: lost_appends
     meaning: >-
       A transaction appends to a list and commits, and at the end the list lacks that element. Weak models of isolation do not forbid this,
@@ -214,6 +269,10 @@
     advice:
     - Look whether a voter restarted during that election. Its vote has to be on disk before it is sent.
     - For your own store, make sure that `status` returns the role and the term of the same moment.
+    limits:
+    - A poll may miss a leader that lasts only briefly.
+    - The `status` of a store file may be wrong. So two leaders are inconclusive if they show before any fault, if the term never changes,
+      or if the reported term only lags behind the role.
   - name: log_matching
     meaning: >-
       Two nodes have an entry with the same index and term, but differ at an earlier index. A follower has then accepted entries without
@@ -254,6 +313,8 @@
     advice:
     - Find the node whose digest differs from the majority's, and read its log from its last restart or snapshot on.
     - For your own store, a digest has to depend on the data alone. `chaos doctor FILE` tries that.
+    limits:
+    - With a store file, different digests are inconclusive if no two nodes ever had the same one, or if all nodes return the same values.
   - name: damage_noticed
     meaning: >-
       A fault flips a bit in the files of a node, and the node starts on them as if nothing had happened. It may now serve wrong data, or
@@ -267,12 +328,15 @@
   - name: online
     meaning: >-
       Responses and samples are checked while the load runs. The first violation that nothing can excuse
-      [stops the run](checks.md#stop-at-the-first-violation), and pauses all nodes, so their files stay as they were. This check only says
+      [stops the run](verdicts.md#violations), and pauses all nodes, so their files stay as they were. This check only says
       that the run was stopped, and why.
     example: { record: etcd/old-reads, about: A leader of etcd 3.4.23 was paused and replaced. It then answered a read from its old state. }
     advice:
     - Look up the check that its sentence names, or the other one that has failed. The data and logs of the nodes are in `nodes` of the run folder.
     - To see what else would have gone wrong, repeat the run with `--keep-going`.
+    limits:
+    - A finding that a guarantee, damaged files or a wrong adapter may explain does not stop the run. It is judged at the end.
+    - No run stops with less than `--evidence all`. The nodes of a cluster that was running already are not paused.
 
 - heading: Liveness
   sections:
@@ -284,10 +348,13 @@
     advice:
     - Read the last words of the node in the verdict. Its whole log is `nodes/NAME/log` in the run folder.
     - If the node was only slow to start, raise `node.starts_within` in the store file.
+    limits:
+    - A node that starts too late is inconclusive instead if the machine stalled for a tenth of that start.
+    - A node that refuses to start on files that a fault has damaged has not crashed. The run repairs its files.
   - name: crash_states
     meaning: >-
       During the run, the files of a node are copied at many moments, each with what was not synced yet. Afterwards the node is started on
-      these [crash states](crash-states.md). If it does not start, that is a liveness violation. If a single node has lost an acknowledged
+      these [crash states](fault-models.md). If it does not start, that is a liveness violation. If a single node has lost an acknowledged
       write, that is a violation.
     example: { record: etcd/first-start-cut, about: The power was cut during the first start of etcd 3.7.5. }
     advice:
@@ -297,12 +364,20 @@
     meaning: >-
       The leader is killed, and the two other nodes can reach each other. If no write is acknowledged within the deadline, the check fails,
       even though the fault is still in force. It also fails if the store barely works: fewer than ten writes succeed in a whole deadline,
-      while ten others hang. Time [without a majority](liveness.md#the-same-majority) does not count.
+      while ten others hang. Time [without a majority](verdicts.md#what-a-fault-can-excuse) does not count.
     example: { record: galera/slow-leave, about: A node of Galera left the cluster while the links were slow. }
     advice:
     - Look in the timeline whether writes ever came back. If not, read the last error in the verdict, and the logs of the nodes.
     - "If the store was only slow, write a longer deadline into the scenario, such as `checks: { recovers_within: 30s }`."
     - To try a deadline without a new run, use `chaos check RUN --recovers-within 30s`.
+    limits:
+    - An outage counts only while clients keep asking, with pauses of at most a third of the deadline. If they write too seldom or give up
+      too soon, the check is inconclusive, and says whether to raise their `rate` or their `timeout`.
+    - The store has to serve under delays of up to 50 ms, or of a quarter of the failover time if the scenario has one. Under longer ones, a
+      missed deadline may be inconclusive.
+    - A store file can demand less under `episodes`, with `survives_delays`, `survives_slow_disks`, `survives_total_outages` and
+      `settle_time`.
+    - With shards, each key has to be served by itself.
   - name: serves_clients
     meaning: >-
       Writes succeed again after an election, but every read hangs. The check fails if one kind of request gets no answer from any node for
@@ -311,6 +386,12 @@
     advice:
     - If `recovers_within` has failed too, begin there. Otherwise look at what this kind of request waits for in the store.
     - If the store was only slow, raise `recovers_within`.
+    limits:
+    - Reads, each kind of write, transactions, requests for locks, scans, watches and sessions are each a kind of request. Most get two of
+      their timeouts beyond the deadline.
+    - Scans, watches and sessions are due only while no fault affects a node. Transactions are due only if their clients can reach the
+      leader.
+    - If injected delays exceed a sixteenth of the timeout of a transaction or of a request for a lock, a missed deadline is inconclusive.
   - name: nodes_serve
     meaning: >-
       The cluster works, but the clients of n3 get no answers, although no fault affects n3 any more. Each node has to go on giving the kinds
@@ -319,10 +400,12 @@
     advice:
     - Read the log of the node that the verdict names, from the end of its last fault on.
     - If the node was only slow, raise `recovers_within`.
+    limits:
+    - The check applies only if every node has clients.
   - name: serves_again
     meaning: >-
       All faults are healed, and the load has ended. Now `chaos` makes one more write, and asks each node for
-      [each service](liveness.md#each-node-shows-each-service), such as a read, a watch, or taking over as the leader. The check fails if
+      each service, such as a read, a watch, or taking over as the leader. The check fails if
       the write or one of these does not succeed. It finds a node that stays broken although the load did not need it.
     example: { record: zookeeper/empty-log, about: A node of ZooKeeper 3.8.0 did not start again after a fault. }
     advice:
@@ -330,6 +413,18 @@
     - Otherwise read the log of the node that the verdict names, and look for its last error.
     - If the node was only slow, raise `converges` under `checks` in the scenario. For the write after the load, a built-in store has 15 s,
       which no setting changes.
+    limits:
+    - >-
+      `checks.services` says how much is asked, and the detail of this check names what was left out. These requests write the key
+      `whitewater-services`.
+    - >-
+      No node is asked for its services with `recovers_within: false`, or if the store shards its keys. A node that may hold damaged files
+      is left out.
+    - >-
+      A restart may cure a node that can no longer lead, and so hide the bug. `services: before-restarts` also asks before each episode that
+      may restart nodes. Use it only for some runs, because it keeps logs and terms short, which hides other bugs.
+    - For the write after the load, your own store has `recovers_within`, and at least 15 s. If its file assumes `exact-samples`, it has 15
+      s.
   - name: requests_finish
     meaning: >-
       A fault asks the store to add a member, and the change neither succeeds nor ends within the deadline, although the nodes that it needs
@@ -345,6 +440,11 @@
     advice:
     - Read the evidence of that fault in the report, which has the store's last answer. An earlier request may still block this one.
     - If the store was only slow, raise `recovers_within` or `converges`.
+    limits:
+    - Stores other than the reference store have to change their members only while no fault affects a node, and get `recovers_within` more
+      time for it.
+    - If no request of its kind has succeeded in the run, the command in the store file may be wrong. The check is then inconclusive, unless
+      the file assumes `correct-adapter`.
   - name: catches_up
     meaning: >-
       A follower returns from a partition, and stays at its old index while the load goes on. Clients may notice nothing, but the cluster now
@@ -353,6 +453,9 @@
     advice:
     - Read the logs of that node and of the leader, and look for a transfer of a snapshot that fails or never begins.
     - If the node was only slow, raise `converges`, or lower the rate of the load.
+    limits:
+    - The check is skipped unless the store reports an index and has the assumption `comparable-indexes`.
+    - A node that falls behind under the full load, but catches up under a lighter one, passes.
   - name: converges
     meaning: >-
       All faults are healed and nothing is written any more, but the data of one node still differs from that of the rest. Nodes are compared by their
@@ -368,6 +471,8 @@
     advice:
     - Look in the timeline which node begins each election, and read in its log why.
     - Compare the election timeout of the store with the delays of its links and disks.
+    limits:
+    - The check is skipped if the store reports no terms. It does not apply while a fault slows a node or skews a clock.
   - name: latency
     meaning: >-
       The scenario demands a p99 of 50 ms, and an election keeps more than one operation in a hundred waiting for longer. That is a liveness
@@ -378,19 +483,30 @@
         { name: fast, duration: 20s, workload: { rate: 100/s }, checks: { latency: { p99: 50ms } },
           faults: [kill: { target: leader, at: 3s, for: 2s, every: 4s, times: 4 }] }
     advice:
-    - See in the timeline whether the slow operations belong to a fault. [The limit](checks.md#latency) covers the whole load, also during faults.
+    - See in the timeline whether the slow operations belong to a fault. The limit covers the whole load, also during faults.
     - If the check is inconclusive for lack of operations, make the run longer, or limit a lower percentile.
+    limits:
+    - The check exists only if the scenario limits `p50`, `p90`, `p95`, `p99`, `p99.9` or `max` under `checks.latency`. Auxiliary clients
+      and final reads do not count.
+    - Response time counts from the scheduled start of an operation. In a closed loop and in groups of clients, it counts from the first
+      attempt, so an outage slows down only the few operations that are open.
+    - A limit needs ten operations beyond its percentile, so `p99` needs 1,000. The check is also inconclusive if the load generator or a
+      stall of the machine explains the slow responses.
+    - In the simulator, the times are those of its model.
 
 - heading: Whether the run was a test
   sections:
   - name: faults_effective
     meaning: >-
-      A partition that no traffic crosses tests nothing. So each fault has to [prove its effect](faults.md#how-a-fault-is-proven). If it does
+      A partition that no traffic crosses tests nothing. So each fault has to prove its effect. If it does
       not, the run is inconclusive. In drawn episodes, a share of the faults is enough.
     example: { record: etcd/fault-without-effect, about: The only fault waited for a term that never came. }
     advice:
     - Read the evidence of the fault in the report, and change its target, its time or its length.
     - If some faults are expected to miss, lower `checks.effective_faults`.
+    limits:
+    - No share makes up for two or more partitions between nodes of which none took effect. The same holds for each kind of fault that ends
+      or suspends a node.
   - name: traffic
     meaning: >-
       A run with few operations passes almost any store. So it is inconclusive with fewer than 100 acknowledged operations, with fewer than ten
@@ -408,8 +524,8 @@
       alter: { file: history.jsonl, from: '"type":"invoke"', to: '"type":"ok"' }
       about: In a run of etcd, an invocation was turned into a completion.
     advice:
-    - If the history is from your own tool, mend the event that the message names. [History files](../checker/docs/history-files.md) has the format.
-    - If `chaos` has recorded it and nobody has edited it, that is [a bug of Whitewater](reporting.md#if-whitewater-is-wrong).
+    - If the history is from your own tool, mend the event that the message names. [Files and histories](files.md) has the format.
+    - If `chaos` has recorded it and nobody has edited it, that is [a bug of Whitewater](failures.md#if-whitewater-is-wrong).
   - name: complete
     meaning: >-
       A history ends in the middle of an event, because its writer was killed or a copy was cut short. What is there is checked, and a

@@ -19,13 +19,13 @@ const SEEDS_MAX: u64 = 20;
 /// No store and no planted bug has failed these yet.
 const WITHOUT_EXAMPLE: [&str; 2] = ["elections_end", "message_storm"];
 
-const HEAD: &str = "# What a verdict means
+const HEAD: &str = "# Every check
 
 This page says what each verdict and each check means, shows a failure, and says what to do. `chaos explain NAME` prints one of its sections.
 The section of a check begins with what holds if the check passes. `RUN` stands for a run folder, or `latest`.
 
-Each example is what `chaos` prints for a recorded run, or for a [planted bug](simulator.md#planted-bugs) in the simulator. If no such run
-fails a check, a record was altered, and the example says so.
+Each example is what `chaos` prints for a recorded run, or for a [planted bug](../../.github/CONTRIBUTING.md#planted-bugs) in the simulator.
+If no such run fails a check, a record was altered, and the example says so.
 
 <!-- Generated from explain.yaml: edit that, and run `UPDATE_GOLDEN=1 cargo test -p chaos explain::`. -->
 ";
@@ -44,6 +44,8 @@ struct Section {
     meaning: String,
     example: Option<Example>,
     advice: Vec<String>,
+    #[serde(default)]
+    limits: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -183,6 +185,15 @@ fn wrapped(text: &str, indent: &str) -> String {
     lines.join("\n") + "\n"
 }
 
+/// A list with its title, or nothing if it has no items.
+fn list(title: &str, items: &[String]) -> String {
+    if items.is_empty() {
+        return String::new();
+    }
+    let items = items.iter().map(|item| wrapped(&format!("* {item}"), "  "));
+    format!("\n**{title}**\n\n{}", String::from_iter(items))
+}
+
 impl Section {
     /// The sentence that pages show too.
     fn summary(&self) -> String {
@@ -217,13 +228,13 @@ impl Section {
                     .to_owned()
             }
         };
-        let advice = self.advice.iter().map(|item| wrapped(&format!("* {item}"), "  "));
         format!(
-            "\n### {}\n\n{}\n{}\n{example}\n**What to do**\n\n{}",
+            "\n### {}\n\n{}\n{}\n{example}{}{}",
             self.name,
             wrapped(&self.summary(), ""),
             wrapped(&self.meaning, ""),
-            String::from_iter(advice)
+            list("What to do", &self.advice),
+            list("Limits", &self.limits)
         )
     }
 }

@@ -2,6 +2,9 @@
 //!
 //! A step holds its node at the first crash point at which the hunt has not cut the power yet. So a point that comes once is cut that once.
 //! The record of the run has the point that each step has reached.
+//!
+//! Drawn episodes have cuts too, because rare operations happen within other faults. An aimed episode under load cuts all nodes, since
+//! intact ones may hide what one has lost. The other aimed episodes cut the power of a node while it recovers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

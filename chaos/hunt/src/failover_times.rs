@@ -1,4 +1,7 @@
 //! The failover times that the runs of a hunt have measured, so that later runs need not.
+//!
+//! Once three failovers are timed, later runs with the same timeouts and the same rate of clocks use their median. If `episodes.settings`
+//! has no list named `timeouts`, all settings have to be the same. A resumed hunt measures again.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

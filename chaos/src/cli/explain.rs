@@ -99,10 +99,7 @@ fn plain_paragraph(markdown: &str) -> String {
         text += before;
         text += label;
         let page = target.split('#').next().filter(|page| !page.is_empty());
-        text.extend(page.map(|page| match page.strip_prefix("../") {
-            Some(page) => format!(" (chaos/{page})"),
-            None => format!(" (chaos/docs/{page})"),
-        }));
+        text.extend(page.map(|page| format!(" (chaos/docs/{page})")));
         rest = after;
     }
     text + rest

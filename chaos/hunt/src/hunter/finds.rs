@@ -1,4 +1,7 @@
 //! What follows a failed run: its repetition alone, and its shrinking.
+//!
+//! If the store has missed a long measured deadline, every try would have to wait that long. So such a find is shrunk with a shorter
+//! deadline, which still leaves room for the slowest recovery of the failed run.
 
 use std::error::Error;
 use std::path::Path;

@@ -1,4 +1,8 @@
 //! A run of a hunt on real processes: when it ends, and whether its missed deadline counts.
+//!
+//! On a slow store, one run could fill the whole hunt. So a run begins episodes only for a quarter of the hunt's time, and the store meets
+//! several settings. It gets longer if its cluster was slow to start. When the time of the hunt is over, each run ends after its present
+//! episode, and final checks that have begun are finished.
 
 use std::error::Error;
 use std::path::Path;

@@ -1,4 +1,8 @@
 //! Tries a find from a fast clock on the real one.
+//!
+//! To a node, a fast clock is like a slow machine, which excuses only a missed deadline. So a wrong answer or a crash counts at once, and
+//! is shrunk first. A missed deadline is tried on the real clock first, and gets only a part of the time for shrinking until it is
+//! confirmed. These tries are slow, so near the end of a hunt only its first such find still gets them.
 
 use std::error::Error;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,13 @@
 //! Which failed runs a hunt has yet to repeat or to shrink, and with how much time.
 //!
 //! A repetition is alone, so all other jobs would idle while it waited for a shrinking. So neither begins while the other goes on.
+//!
+//! All finds together get a third of the hunt's time for shrinking, and each at most half of what is left, so that later finds get some
+//! too. The last one may use all of it. As long as no find accuses the store, a repetition may decide the verdict, so finds from a fast
+//! clock wait for it. Once one does, shrinking comes first.
+//!
+//! On a store with deadlines of minutes, the machine would idle while a repetition waits for the other runs to end. So the repetition of a
+//! run that has waited that long comes after the last run has begun.
 
 use std::time::Duration;
 

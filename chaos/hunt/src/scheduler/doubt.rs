@@ -1,4 +1,8 @@
 //! The one rule for runs that other clusters on this machine may have spoilt.
+//!
+//! A missed deadline beside other clusters may be our fault, so the run is repeated alone with the same seed. The store is accused only if
+//! that fails too. A rare outage may not come again, so a repetition that passes gives no pass either. Only a run without any finding,
+//! which had an error or too little evidence, is replaced by its repetition. A safety violation or a crash counts at once.
 
 use record::{Check, CheckStatus, Outcome, Verdict};
 use runner::Finished;

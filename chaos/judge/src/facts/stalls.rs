@@ -1,4 +1,9 @@
 //! The periods in which a machine made no progress, for which no store can be blamed.
+//!
+//! A stall is a sync of the machine's disk that comes 250 ms late, or a second in which the clients and proxies waited for a processor nine
+//! tenths of the time. A missed deadline remains a violation if the outage also lasted for a whole deadline without a stall. One short
+//! stall does not explain a long deadline, so on stores other than `raft`, stalls count only if they add up to a tenth of it, unless the
+//! deadline is the multiple of the failover time that episodes have.
 
 use record::Nanos;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,7 @@
 //! The checks of the faults themselves: they took effect, and the nodes and the clients could notice them.
+//!
+//! A lost write is noticed only if its key is read before it is overwritten. A read counts for a fault if it begins after the start of the
+//! fault, asks for a write from before its end, and is not allowed to be stale.
 
 use std::collections::BTreeMap;
 

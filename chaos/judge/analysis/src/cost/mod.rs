@@ -1,4 +1,8 @@
 //! What each fault has cost the clients of the load: time without service, and acknowledged writes.
+//!
+//! A slow answer is no outage: that is a wait in which no request failed, and which is shorter than both 1 s and 0.1 s plus twice the
+//! latency around it. With groups of clients, followers refuse writes all the time and operations start at random. So there a wait counts
+//! only if the node that ended it had itself left a request unserved, or if it took many times the usual gap between acknowledgements.
 
 mod blame;
 

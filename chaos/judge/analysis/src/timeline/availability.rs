@@ -1,6 +1,11 @@
 //! When a store has to serve, given the nodes that are away.
 //!
 //! It has to while the *same* majority is alive and connected. If another majority is available every moment, no election may ever finish.
+//!
+//! A node that is down, cut off, removed, or has a faulty disk or a drifting clock does not count for that majority. Nor does one with
+//! damaged data, until it has caught up. A node is disturbed while it does not count, or while some of its links are cut, also those to
+//! clients. Slow links and disks, a ring and a chain may or may not keep a store from serving, so a deadline that is missed only under them
+//! is inconclusive.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

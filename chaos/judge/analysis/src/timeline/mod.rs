@@ -1,10 +1,14 @@
-//! What the faults of a run did to its nodes. No check sees a fault: it asks the [`Timeline`]. `chaos/docs/rules.md` is the manual.
+//! What the faults of a run did to its nodes. No check sees a fault: it asks the [`Timeline`]. `chaos/docs/verdicts.md` is the manual.
 //!
 //! 1. A workload cuts its history into [`Pieces`] at each [`Rollback`] that the manual of the store allows, and checks each strictly.
 //! 2. The answers of a `Suspect` are left out.
 //! 3. The [`Availability`] says when requests are due.
 //!
 //! A timeline rests on [`Assumptions`] about what its record leaves open. [`decide`] judges a run without any, and with all.
+//!
+//! A record does not show everything: a leader may have come and gone between two samples, a command may have cut any link, and a node
+//! without an index may still lag. So a run is judged twice. A pass needs what the record shows, and an accusation has to hold for all that
+//! may have been. All between is inconclusive.
 
 mod availability;
 mod clocks;

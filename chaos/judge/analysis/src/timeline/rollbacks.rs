@@ -1,4 +1,9 @@
 //! Finds the failovers and crashes at which the manual of a store allows it to go back to an earlier state.
+//!
+//! A crash is any fault that kills the process. It hits the primary if the crashed node leads afterwards, before it has caught up, since
+//! the replicas then copy its loss. Crashes hit a majority if more than half of the nodes crash before the others have caught up. A fault
+//! that can keep a write from a replica counts towards that majority, but only for the writes since it began. A failover means that a node
+//! leads after another one, or at the same time.
 
 use std::cmp::Reverse;
 use std::time::Duration;

@@ -1,4 +1,8 @@
 //! Fits the deadlines and the length of a run to the times that its store is measured to need.
+//!
+//! On a busy machine, clients fall behind. That changes no answer of a correct store, so the run waits a little for the operations that a
+//! verdict needs. On stores other than `raft`, the steps of a built-in scenario also wait for the store to recover, since their times are
+//! meant for the reference store.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

@@ -1,4 +1,8 @@
 //! After the load: reads every written key, writes once more, waits until all nodes agree, and reads the keys at each of them.
+//!
+//! The run does not wait for a node that has crashed and is still down, since nobody would start it again, nor for one that has missed its
+//! deadline after an episode already. A store that may lose writes gets time to agree on one leader, because a second leader would give
+//! stale final reads.
 
 use std::sync::Arc;
 use std::time::Duration;
