@@ -16,7 +16,9 @@ use storefile::StoreFile;
 /// The directory for uploaded files, beside the directories of the nodes.
 pub(super) const UPLOADS: &str = "uploads";
 /// The fields of a store file whose commands run on the host of a node, and the fields that define the placeholders in them.
-const FIELDS: [&str; 6] = ["node", "setup", "version", "lists", "choices", "options"];
+/// `operators` is not among them: its requests are sent from the machine of `chaos`, and `rejoin` follows only a `remove`, which is
+/// refused on other hosts.
+const FIELDS: [&str; 7] = ["node", "kinds", "setup", "version", "lists", "choices", "options"];
 /// The upload limits. More suggests a whole checkout or home directory, which nobody wants on all hosts.
 const FILES_MAX: usize = 5000;
 const BYTES_MAX: u64 = 1 << 30;
@@ -154,6 +156,24 @@ mod tests {
         assert_eq!(Vec::from_iter(names.into_iter().filter(is_there)), names[..2]);
         assert_eq!(here.join("../bin/node").metadata().unwrap().permissions().mode() & 0o777, 0o550);
         assert_eq!(mirrored(Path::new("/root"), Path::new("/a/../../../b")), Path::new("/root/b"));
+    }
+
+    #[test]
+    fn the_files_of_each_kind_of_node_are_uploaded() {
+        let source = tempfile::tempdir().unwrap();
+        let names = ["data.conf", "gateway.sh"];
+        for name in names {
+            fs::write(source.path().join(name), "").unwrap();
+        }
+        let text = "name: a
+ports: [api, peer]
+kinds:
+  data: { nodes: 3, ports: [peer], command: [my-store, '{here}/data.conf', '{peer}', '{data}'] }
+  gateway: { nodes: 1, ports: [api], stores_keys: false, command: [./gateway.sh, '{api}'] }
+client: { command: [my-client] }
+";
+        let file = StoreFile::parse(&source.path().join("a.yaml"), text).unwrap();
+        assert_eq!(needed_files(file, &Settings::new()).unwrap(), names.map(|name| file.here().join(name)));
     }
 
     #[test]
