@@ -1,11 +1,11 @@
-//! Generates the tables of fields in `chaos/docs/store-file.md` from the schema. `UPDATE_GOLDEN=1` rewrites them.
+//! Generates the tables of fields in `chaos/docs/store-reference.md` from the schema. `UPDATE_GOLDEN=1` rewrites them.
 
 use std::path::Path;
 
 use serde_json::Value;
 use storefile::StoreFile;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../chaos/docs/store-file.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../chaos/docs/store-reference.md");
 /// The rest of the page is generated.
 const MARK: &str = "<!-- Generated: edit the doc comments in loadgen/storefile/src/model, and run `UPDATE_GOLDEN=1 cargo test -p storefile`. -->\n";
 /// The definition that scenarios have too. Their reference has its table.

@@ -1,5 +1,5 @@
 # The first rule that matches says what a response means. If none does, the outcome is unknown, which is always safe.
-# Only `write` and `read` are required; chaos/docs/http-clients.md has the rest.
+# Only `write` and `read` are required; chaos/docs/store-reference.md has the rest.
 client:
   http:
     write: { request: 'PUT /kv/{key}', body: '{value}', answers: [{ status: 200, is: ok }] }

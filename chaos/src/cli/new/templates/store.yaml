@@ -1,5 +1,5 @@
 # A store for Whitewater. Adapt the lines below, and try them with: chaos doctor NAME.yaml
-# chaos/docs/store-file.md has all fields and placeholders. Put quotes around a text that has braces.
+# chaos/docs/store-reference.md has all fields and placeholders. Put quotes around a text that has braces.
 name: 'NAME'
 # install: apt install NAME     # shown if a program is missing
 # version: [NAME, --version]    # for reports
