@@ -1,4 +1,13 @@
-# The two nodes that stay lose their primary component for good: see "Findings" in the manual of `chaos`.
+# The two nodes that stay lose their primary component for good. That breaks no safety guarantee, but an operator has to bootstrap the
+# cluster. Seen in MariaDB 10.11.19 with Galera 26.4.23 and the default timeouts.
+#
+# n1 and n2 do not agree on the next view in time, and each goes on alone. They meet again within 15 seconds, but as a non-primary
+# component. The restarted n3 finds no primary component to join, and exits. A node that stays logs `install timer expired` and `failed to
+# commit for install message`, and the restarted one `failed to reach primary view`.
+#
+# The links are very slow: a round trip takes 2.5 s, and `gmcast.peer_timeout` is 3 s. Longer timeouts may prevent it.
+# https://github.com/mariadb-corporation/galera/issues/249 also reports a lost primary component during a change of the membership, perhaps
+# with another cause.
 name: galera-slow-leave
 about: A node is shut down while all links are slow, and is cut off while it leaves.
 

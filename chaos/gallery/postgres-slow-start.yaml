@@ -1,5 +1,11 @@
-# A Patroni that starts exits if it has learnt the members of etcd, and then reaches none of them in time to get a lease: see "Findings" in
-# the manual of `chaos`. When that moment is depends on the machine, so the episodes try several.
+# A Patroni that starts exits if it has learnt the members of etcd, and then reaches none of them in time to get a lease. When that moment
+# is depends on the machine, so the episodes try several. The node stays down unless a supervisor restarts it; the others serve, and no
+# write is lost. Seen in Patroni 3.0.2 and 4.1.6.
+#
+# `create_lease` in `patroni/dcs/etcd3.py` retries after an `Etcd3Error`. `refresh_lease` turns only `Etcd3ClientError` and
+# `RetryFailedError` into that, so an `EtcdConnectionFailed` ends the process. The log ends with a traceback through `create_lease`, and
+# with `No more machines in the cluster`. We know of no report; https://github.com/patroni/patroni/issues/1805 is about another failed
+# start.
 name: postgres-slow-start
 about: The links of a standby become slow just after it has been restarted.
 

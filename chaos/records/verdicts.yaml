@@ -109,6 +109,7 @@ etcd/fault-without-effect.tar.gz:
     skipped: [log_matching, leader_completeness, applied_within_commit]
 
 # A finding in 3.7.5: a member that loses power in its first start comes back without voters. A plain etcd does the same on these files.
+# It has created its WAL, and not yet written its members there, so a kill does it too. Nothing has been acknowledged then: remove the data.
 etcd/first-start-cut.tar.gz:
   exit_code: 3
   checks:
@@ -388,6 +389,9 @@ galera/write-skew.tar.gz:
   anomalies: [[isolation, 1]]
 
 # A finding: an overwritten value comes back after a partition, as it does when a command is applied twice.
+# If its connection to the leader breaks, a node sends a command again after 200 ms. Its makers describe that in
+# https://github.com/rabbitmq/khepri/pull/250. `put` of 0.17.5 rejects their remedy, `protect_against_dups`, so the client of the example
+# writes through transactions. This run used `put`.
 khepri/applied-twice.tar.gz:
   exit_code: 1
   checks:
@@ -462,6 +466,20 @@ nats/drill-step-down.tar.gz:
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
       elections_end]
 
+# A finding in 2.15.3, with default settings: one write to the stream finds no space on each server, and writes that were acknowledged at
+# that moment are gone after a restart. No server loses its power. Each logs `Critical write error`, and disables JetStream until it is
+# restarted. Afterwards all three lack the same keys, and the replicas differ. We know neither the cause nor a report. The record has the
+# scenario.
+nats/full-disks.tar.gz:
+  exit_code: 1
+  checks:
+    violation: [linearizable, lost_writes]
+    liveness: [converges]
+    pass: [index_order, linearizable_writes, monotonic_reads, integrity, no_crashes, faults_effective, traffic, recovers_within,
+      nodes_serve, catches_up, serves_again]
+    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
+  anomalies: [[lost-writes, 3]]
+
 # A finding in 2.9.10: two swaps from one revision both succeed, without any fault.
 nats/lost-updates.tar.gz:
   exit_code: 1
@@ -482,6 +500,10 @@ nats/power-loss.tar.gz:
   anomalies: [[lost-writes, 48]]
 
 # A finding: the former leader does not catch up. A server's reads go back, but for different clients, so they are only stale.
+# This is `nats-monotonic-reads`, in 2.15.3. Just after a partition, the former leader still reports itself as the leader, and servers pass
+# reads on to the leader, so it is the likely source of the old values. The guarantee of monotonic reads binds the reads of one client; one
+# run of `episodes` broke that too. Its makers know that an outdated leader can answer reads:
+# https://github.com/nats-io/nats-server/pull/6970 and 7146.
 nats/reads-go-back.tar.gz:
   exit_code: 3
   checks:
@@ -599,6 +621,8 @@ postgres/write-skew.tar.gz:
   anomalies: [[isolation, 9]]
 
 # Writes are lost in a power cut, and the store file of this run has no `guarantees`. Today's example allows that loss.
+# The journal of 0.3.17 is a memory-mapped file, and a node confirms an entry without flushing it. That survives a kill, but not a power
+# loss. The library makes no promise about one, and we know of no report. `power-loss-all` with `--strict` repeats it.
 pysyncobj/unsynced-journal.tar.gz:
   exit_code: 1
   checks:
@@ -1170,3 +1194,39 @@ zookeeper/stalled-sync.tar.gz:
       serves_clients, nodes_serve, catches_up]
     skipped: [one_leader_per_term, log_matching, leader_completeness, applied_within_commit, elections_end]
   anomalies: [[lost-writes, 27]]
+
+# The findings that have neither a record nor a scenario of their own:
+#
+# `etcd-old-watch-event`, in 3.4.23, from `chaos hunt --target etcd --for 20m --seed 1`. A watch had received revision 1621 from a member
+# that was then partitioned. It resumed on another from 1622, and got 1621 again. That fits https://github.com/etcd-io/etcd/issues/20221:
+# restoring a snapshot lowers the start of a watch that is ahead of its member. The member's log names no snapshot, so the cause is not
+# proved.
+#
+# `galera-lost-write`, in MariaDB 10.11.19 with Galera 26.4.23, from a hunt with `wsrep_sync_wait=1` and `innodb_snapshot_isolation=ON`. It
+# was seen once and could not be repeated, so it is a hint and no proof. The nodes were cut off in turn, and none was killed. n1
+# acknowledged a write as it was cut off, and the next primary component took the state of n2, which lacked it. n1 logged `Reversing
+# history: 22649 -> 22648`, and never served again. Jepsen has reported lost commits too, perhaps with another cause:
+# https://jepsen.io/blog/2026-03-16-mariadb-galera-cluster-12.1.2
+#
+# `khepri-ignored-snapshot`, in 0.17.5 with Ra 2.17.2, from `deposed-leaders` with `reads=barrier`. A restarted former leader votes, but
+# takes no entries and serves no request. Its log ends with uncommitted entries beyond the leader's snapshot. A follower that waits after a
+# conflict accepts only a snapshot beyond the end of its own log (`follower_catchup_cond` in `ra_server`), so it ignores the one that it
+# needs.
+#
+# `zookeeper-full-disk`, in 3.8.0, from `disk-full` with `sync=quorum`. A write to the log ends within a record, and the node later appends
+# further records behind the torn one, as it also does on a full `tmpfs` without the tracer. Its next start fails with `CRC check failed` if
+# the byte at which the torn record should end happens to be the end marker, `B`. Otherwise it reports `Last transaction was partial`, and
+# starts.
+#
+# `zookeeper-truncation`, in 3.10.0, from `chaos hunt --target zookeeper --for 20m --seed 1`. A leader writes a snapshot with uncommitted
+# transactions, and is replaced before it has passed them on. The next leader has it truncate its log. It then loads that snapshot, and
+# serves them all the same, so the nodes have different data at the same zxid. Its log has `Truncating log to get in sync with the leader`,
+# and right after it `Snapshot loaded` with a higher zxid. This is read from the logs, not from ZooKeeper's source.
+#
+# `zookeeper-failed-start`, in 3.10.0, from the same hunt. The causes are read from the errors, and from the writes that the crash has
+# undone:
+# * `The current epoch, b, is older than the last zxid`: there is a snapshot from the leader, without the new epoch (ZOOKEEPER-2354). The
+#   fix of ZOOKEEPER-4269 reads `currentEpoch.tmp` then, and fails if that is still empty.
+# * `No snapshot found, but there are log entries`: a power cut has left no complete snapshot. The first one is not synced, nor are those
+#   that `autopurge` keeps.
+# * `Committed proposal cached out of order`: a power cut has left a gap in the log.

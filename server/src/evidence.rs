@@ -6,6 +6,11 @@
 //! * `quarantine` exists once a leader has contradicted this node, and says how.
 //!
 //! Both begin with their format and end each line with a checksum. Version 0.1.0 ignores them.
+//!
+//! `committed` is updated every 10 ms but not synced, so a power failure can set it back to the kernel's last writeback. Entries after that
+//! index can be overwritten without a report. If the log ends before that index, the node may have acknowledged any number of further
+//! entries, so it does not vote until a leader has sent it everything. If the leader's snapshot is of a later term, and leaves open whether
+//! it has that entry, the node accepts it with a warning.
 
 use std::fs::{self, File};
 use std::io;

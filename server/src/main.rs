@@ -1,4 +1,7 @@
 //! `server`: one node. See `server --help`.
+//!
+//! Every call allocates a dozen times, so mimalloc makes puts markedly faster than the system's allocator. It returns free memory after a
+//! second; a longer delay takes more memory, and brings no certain gain in throughput.
 
 use std::process::ExitCode;
 

@@ -15,6 +15,31 @@
 //!
 //! Every check is a pure function of events and samples: it uses no clock, network or randomness, and its result does not depend on
 //! the number of processors. A check that cannot decide is inconclusive, never a pass.
+//!
+//! The crate has no async code, and needs no C compiler. To use it in the tests of a store, name its folder in a checkout:
+//!
+//! ```toml
+//! [dev-dependencies]
+//! checker = { path = "whitewater/chaos/checker" }
+//! ```
+//!
+//! # Recording
+//!
+//! [`history::Recorder`] has an example. `cargo run -p checker --example own_store` finds the violation of a store with a stale cache.
+//!
+//! * Each thread or task needs its own client. Begin an operation before the call to the store, and end it after the call.
+//! * End an operation with `ok` if the store returned a result, and with `fail` if it certainly did not take effect. After a timeout
+//!   neither is certain: drop the operation, which makes its outcome unknown. It may then take effect at any later time, or never.
+//! * Write every value only once, for example from a counter. Then each read shows which write it observed, and the check is exact and
+//!   takes O(n log n). Otherwise it is a search, which can take exponential time and so has a budget ([`Options::search_budget`]).
+//!
+//! # Limits
+//!
+//! * Every operation is on a single key. [`transactions`] have a history and a check of their own.
+//! * The whole history is kept in memory.
+//! * The search gives up on a key with more than 2,048 open operations at once. Operations of unknown outcome stay open, but only a few of
+//!   any equal ones count.
+//! * Times are in nanoseconds. An operation that ends when another one starts is concurrent with it.
 
 #![warn(missing_docs)]
 
@@ -43,11 +68,6 @@ mod zones;
 
 #[cfg(test)]
 mod differential;
-
-/// Tests the example in the README.
-#[cfg(doctest)]
-#[doc = include_str!("../README.md")]
-struct Readme;
 
 use record::{CheckName, Event, Nanos, Observation};
 

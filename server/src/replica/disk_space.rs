@@ -3,6 +3,18 @@
 //! * A snapshot is taken early, while it still fits.
 //! * The log gets no segment that the snapshot needs, and waits for it instead.
 //! * The data does not grow beyond what fits twice, in the old snapshot and the new one.
+//!
+//! Let *D* be the size of a snapshot, and *L* the largest of *D*, 256 MiB and `--snapshot-bytes`. A node needs a disk of 2 *D* + 37 MiB,
+//! and takes snapshots early when less than 2 *D* + 48 MiB are free. Of a large disk, it takes at most:
+//!
+//! * 4 *L* for the log: twice for followers that lag, once until a snapshot is due, and once while it is written.
+//! * 3 *D* for the newest snapshot, one that is being written, and one that is being received.
+//! * *D* for each follower, and each of at most 4 backups, to which a replaced snapshot is still being sent.
+//! * 256 MiB for spare segments, and 64 MiB for copies of torn writes.
+//!
+//! If waiting for a snapshot cannot help, the log grows a segment at a time, also beyond 4 *L*. That happens while no full segment has been
+//! applied, since an election must be written before its entries can commit. It also happens while other files have taken the room of the
+//! snapshot, since deletes must be written. With less than 2 *D* free, the transfer of a snapshot starts over after a broken connection.
 
 use std::ops::RangeInclusive;
 

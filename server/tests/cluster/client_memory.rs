@@ -1,4 +1,4 @@
-//! Whatever its clients do, a node stays within the budgets of `docs/memory.md`, and serves the other clients.
+//! Whatever its clients do, a node stays within the budgets of `src/grpc/memory`, and serves the other clients.
 use std::task::{Context, Waker};
 use std::time::Duration;
 

@@ -15,6 +15,17 @@
 //!
 //! Reads of lists show the order of versions, so the verdict is a search for strongly connected components in a graph of linear size.
 //! Where that order stays unknown, a pass is proved by a replay, and a history that has neither a cycle nor a replay is inconclusive.
+//!
+//! Where the order is unknown, `nil` precedes all writes, a write follows the version that its transaction read, and two writes are put in
+//! order if the opposite order would close a cycle. A proof says which of its edges rest on that last rule. Both searches have a fixed
+//! budget of steps, so a history always gets the same verdict.
+//!
+//! The result has one proof for each kind of anomaly without a cycle, and one cycle of the weakest model that has any. No cycle is sought
+//! after an anomaly that puts the order of versions in doubt, such as an aborted read. A cycle may not be the shortest. Its proof holds
+//! alone, or says that it needs over 12 transactions. Of several weakest broken models, the one with the least order is named, and of
+//! several strongest that hold, the one with the highest level.
+//!
+//! `cargo test -p checker differential` compares the verdicts on random histories with a search of all orders, and checks every proof.
 
 // versions ─► anomalies ────────────────────────────────┐
 //     └─────► graph ─► components ─► cycle ─────────────┼─► models ─► judgement

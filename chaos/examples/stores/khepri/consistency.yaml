@@ -1,4 +1,8 @@
-# A deposed leader waits only for the last index of its own log, which its successor overwrites.
+# A node asks the leader that it knows for its last index, and waits until it has applied that. No quorum confirms that leader, so one that
+# was deposed waits only for the last index of its own log, which its successor overwrites. Seen in Khepri 0.17.5; we know of no report.
+#
+# Khepri's documentation says that such a query returns "the most up-to-date piece of data the cluster agreed on", and we hold it to that.
+# It also promises that the caller sees its own updates, which this does not test. With a write before each read, no read was stale.
 name: khepri-consistency
 about: Reads that favor consistency are stale at a leader that was cut off.
 

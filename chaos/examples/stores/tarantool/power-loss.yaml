@@ -1,4 +1,8 @@
-# After a graceful stop, Tarantool 2.6 reopens its last log file without `O_SYNC`.
+# With `wal_mode = 'fsync'`, Tarantool 2.6.0 creates its log files with `O_SYNC`. A graceful stop leaves an empty one, which the next start
+# opens without that flag, as `strace` shows. After a kill instead of the stop, nothing is lost.
+#
+# Debian 12 and 13 ship this version. It is old, and this says nothing about current ones. We know of no report;
+# https://github.com/tarantool/tarantool/issues/2678 is about version 1.7, in which the mode had no effect at all.
 name: tarantool-reopened-log
 about: After a restart, a power loss takes acknowledged writes, although `wal_mode` is `fsync`.
 

@@ -335,11 +335,10 @@ mod tests {
         let mut entries = table.rows.iter().flat_map(|row| &row.entries);
         assert!(!entries.any(|entry| matches!(entry.says, Says::Refused(_))));
         assert!(dqlite.expectation("disk-full", None).refusal.is_some_and(|why| why.contains("AIO")));
-        let findings = std::fs::read_to_string(package.join("docs/findings.md")).unwrap();
+        let findings = std::fs::read_to_string(package.join("docs/results.md")).unwrap();
         for entry in table.rows.iter().flat_map(|row| &row.entries) {
             if let Says::Bug(KnownBug { finding, .. }) = &entry.says {
-                let names = [format!("`{finding}`"), format!("/{finding}.md")];
-                assert!(names.iter().any(|name| findings.contains(name)), "{finding} is not described");
+                assert!(findings.contains(&format!("`{finding}`")), "{finding} is not described");
             }
         }
     }

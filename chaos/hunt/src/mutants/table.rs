@@ -11,17 +11,11 @@ use super::card::{Card, Class};
 use super::levels::{LevelScore, Set};
 use super::results::Results;
 
-const HEAD: &str = "# What the suite finds
+const HEAD: &str = "# The score of planted bugs
 
-Bugs from real systems are planted in the store, one at a time, and the suite has to find them.
-
-Episodes are drawn from the seed, and scored at each [level of evidence](docs/checks.md#levels-of-evidence). The headline is the level
-*service*, which every store gives. The patterns were written with these bugs in view, so the score for unknown bugs is likely to be lower.
-Bugs whose cards say `held_out` were chosen without a look at the generator, and are scored apart. Those that also say `studied` have led to
-changes of the suite since. Only the others tell how it does on bugs that it has never met.
+`chaos mutants --table` writes this file. [Results](../docs/results.md#planted-bugs) explains the method.
 
 Each share has its 95 % confidence interval (Wilson). Runs have consecutive seeds, by default from 1.
-[Simulator](docs/simulator.md#planted-bugs) explains `chaos mutants`.
 ";
 
 const SCENARIOS: &str = "The random mix and the scenario designed for a bug run with all checks, among them those of the internal state of \
@@ -107,7 +101,7 @@ fn unmeasured(cards: &[Card]) -> String {
     text += &in_tests(cards);
     text += &performance(cards);
     text += &harmless(cards);
-    text += "\n## Origins\n\n[`cards.yaml`](mutants/cards.yaml) names the systems in which each bug was found, and what has to happen before it \
+    text += "\n## Origins\n\n[`cards.yaml`](cards.yaml) names the systems in which each bug was found, and what has to happen before it \
         shows. These bugs have limits:\n\n";
     for card in cards {
         if let Some(why) = &card.left_out {
@@ -204,7 +198,7 @@ mod tests {
     /// `chaos mutants --table` would overwrite such text. `UPDATE_GOLDEN=1` rewrites all but the score.
     #[test]
     fn the_page_has_no_text_that_was_added_by_hand() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../MUTANTS.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../mutants/score.md");
         let page = std::fs::read_to_string(path).expect("the page exists");
         let start = page.find("\nRecorded ").expect("a score");
         let end = page.find("\n## ").expect("sections after the score");

@@ -1,6 +1,46 @@
-//! The budgets that all clients of a node share: for their calls, requests, results and responses. `docs/memory.md` has the whole bound.
+//! The budgets that all clients of a node share: for their calls, requests, results and responses.
 //!
 //! Small messages need no room, and peers never count. A client that stalls keeps its shares only while half of the budget is free.
+//!
+//! # The bound of a node's memory
+//!
+//! It is the sum of the items below. *D* is the size of the data: the keys and their values, and the keys that were deleted in the last
+//! million entries. Only the disk limits it. *L* is the largest of *D*, 256 MiB and `--snapshot-bytes`. A message is *large* if it has more
+//! than 4 KiB.
+//!
+//! * The data: *D*.
+//! * Sessions: 4,096, each with 256 replies and 2 MiB of values that failed compare-and-swaps have returned. The least recently used
+//!   session is evicted, and a full one refuses writes.
+//! * The history for watches: 16 MiB. A watch that needs older changes ends.
+//! * The committed log: 4 × *L*, half of it only while a follower catches up. Then writes are refused until a snapshot is complete.
+//! * The uncommitted log, and the writes that are about to enter it: 64 MiB each. Then writes are refused.
+//! * A snapshot or backup in progress: one older version of the data and the sessions, which shares all that has not changed. A snapshot
+//!   from the leader is one more copy. The next one waits.
+//! * Large requests, from their prefix to their result: 64 MiB. Further ones are refused as soon as their length has arrived.
+//! * Operations that wait for a majority: 65,536, each with its request. Further ones are refused.
+//! * Results that wait to be encoded: 256 MiB, where a large value counts once, and 64 MiB more for the operations of batches. Then reads
+//!   are refused, a compare-and-swap that would return a value has an unknown outcome, and watches wait.
+//! * Encoded responses that are not sent: 128 MiB, and one more response. Then large responses wait.
+//! * Open calls and streams: 32,768, and 8 for each connection. Each has 16 KiB of headers, and a few messages that are not large or, in
+//!   reflection, the `.proto` files. Further calls are refused.
+//! * Backups: 4, each with a few chunks of 256 KiB. Further ones are refused.
+//! * Each of `--max-connections`: 8 MiB of unread data in its HTTP/2 window, 1,024 calls with a message that is not large, and 80 KiB of
+//!   output. Then the client waits.
+//! * Each peer: 4 MiB of entries in flight, and for each stream a buffer as large as its largest message, at most 16 MiB.
+//! * Connections to `--metrics-port`: as many as `ulimit -n` allows, each with one request and one page.
+//!
+//! This counts contents. Tables, the libraries for HTTP/2 and TLS, and the allocator add to each item, and the kernel has the buffers of
+//! the sockets.
+//!
+//! # What clients see
+//!
+//! * The services for administration, health and reflection need no room, and their messages may have 16 KiB.
+//! * While half of the budget for requests is used, a stream of batches is not read until its own large messages have their results. A
+//!   message that finds no room ends the stream after the results of all earlier operations.
+//! * A connection queues up to 8 MiB of large responses to calls, and 32 MiB for its watches and batches. While half of the node's 128 MiB
+//!   is used, it queues one large response of each kind at a time.
+//! * A client has stalled if it moves less than 16 KiB in 5 seconds. If half of the budget is used, its request is refused, or its
+//!   connection is closed. Its writes without a response then have an unknown outcome.
 
 mod backlog;
 mod budget;

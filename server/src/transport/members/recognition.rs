@@ -8,6 +8,13 @@
 //! refused, even if its directory lacks nothing yet. `processes` checks that the first one still runs.
 //!
 //! Nodes of the first release do not send incarnations, so only their store is compared.
+//!
+//! An older copy is recognised by a node that was connected to the original for more than a minute after the copy was complete, or that has
+//! met a later start of it; time and starts with a full disk do not count. The leader to which the original had confirmed more entries
+//! recognises it too, while it leads. As the leader that refills the copy may be an older copy itself, the copy votes again only when the
+//! node that recognised it follows the same leader, or after 2 seconds.
+//!
+//! A second process tries no further node after its first refusal, and its directory counts as an older copy from then on.
 
 use std::fmt;
 

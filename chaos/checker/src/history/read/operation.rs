@@ -2,6 +2,10 @@
 //!
 //! Only the process, type, function, key and value can make an event invalid, and the time where it is the clock. [`KeyValueDecoder`]
 //! finds the key and the value, and [`Clock`] the time.
+//!
+//! Events of `nemesis` are skipped, and so are `info` events of other named processes with an unknown function. Messages number the named
+//! processes from 1000000000000 on. Without a field `key`, a failed `cas` found another value than expected if its error is
+//! `did-not-succeed`, or if it has none although the history has errors and all failures of other functions have one.
 
 use std::borrow::Cow;
 use std::char::REPLACEMENT_CHARACTER;
