@@ -31,7 +31,7 @@ two
 
 Older.
 
-[install]: INSTALL.md
+[install]: UPGRADING.md
 """
 # Stands in for `gh`, and prints its arguments and the files that do not outlive the script.
 GH = """#!/bin/sh
@@ -69,29 +69,35 @@ class Site(Repository):
         super().setUp()
         (self.root / "target").mkdir()
         (self.root / "target/tools").symlink_to(SCRIPTS.parent / "target/tools")
-        self.write("README.md", "# Top\n\n| page |\n|---|\n| [A](docs/a.md), [changes](.github/CHANGELOG.md) |\n")
+        other_table = "| news |\n|---|\n| [changes](.github/CHANGELOG.md) |\n"
+        self.write("README.md", f"# Top\n\n{other_table}\n| page |\n|---|\n| [A](chaos/docs/a.md), [changes](.github/CHANGELOG.md) |\n")
         self.write(".github/CHANGELOG.md", "# Changelog\n\nSee [the top](../README.md#top).\n")
-        self.write("docs/a.svg", "<svg/>")
+        self.write("chaos/docs/a.svg", "<svg/>")
         self.write("src/a.rs", "// ```\nfn named() {}\n")
 
     def build(self, code: int, page: str) -> str:
-        self.write("docs/a.md", f"# A\n\n{page}\n")
+        self.write("chaos/docs/a.md", f"# A\n\n{page}\n")
         subprocess.run(["git", "init", "--quiet"], cwd=self.root, check=True)
-        subprocess.run(["git", "add", "README.md", ".github", "docs", "src"], cwd=self.root, check=True)
+        subprocess.run(["git", "add", "README.md", ".github", "chaos", "src"], cwd=self.root, check=True)
         return self.script(code, "site", "out")
 
     def test_pages_pictures_and_files_are_in_the_site(self) -> None:
-        self.build(0, "![A](a.svg), [a file](../src/a.rs), [a directory](../src) and `code](nowhere.md)`")
-        for name, text in [("docs/a.svg", "<svg/>"), ("files/src/a.rs.html", "fn named"), ("files/src.html", "fn named")]:
+        self.build(0, "![A](a.svg), [a file](../../src/a.rs), [a directory](../../src) and `code](nowhere.md)`")
+        for name, text in [("chaos/docs/a.svg", "<svg/>"), ("files/src/a.rs.html", "fn named"), ("files/src.html", "fn named")]:
             self.assertIn(text, (self.root / "out" / name).read_text())
-        self.assertIn("github/CHANGELOG.html", (self.root / "out/toc.html").read_text())
+        self.assertRegex((self.root / "out/toc.html").read_text(), "(?s)README.html.*chaos/docs/a.html.*github/CHANGELOG.html")
+
+    def test_other_markdown_is_shown_as_a_file(self) -> None:
+        self.write("src/notes.md", "# Notes\n\n[Not followed](nowhere.md)\n")
+        self.build(0, "[notes](../../src/notes.md#notes)")
+        self.assertIn("(nowhere.md)", (self.root / "out/files/src/notes.md.html").read_text())
 
     def test_what_a_reader_could_not_follow_fails_the_build(self) -> None:
         self.write("untracked.yaml", "")
         for page, error in [
-            ("[a](b.md)", "docs/a.md links to docs/b.md, which Git does not track"),
-            ("[a](../untracked.yaml)", "links to untracked.yaml, which Git does not track"),
-            ("[a](../README.md#bottom)", "that page has no such heading"),
+            ("[a](b.md)", "chaos/docs/a.md links to chaos/docs/b.md, which Git does not track"),
+            ("[a](../../untracked.yaml)", "links to untracked.yaml, which Git does not track"),
+            ("[a](../../README.md#bottom)", "that page has no such heading"),
             ("[a](#bottom)", "that page has no such heading"),
             ('<img src="b.png">', "links to b.png, which is not in the site"),
             ("![a](https://127.0.0.1/a.png)", "loads https://127.0.0.1/a.png"),
@@ -100,15 +106,15 @@ class Site(Repository):
                 self.assertIn(error, self.build(1, page))
                 self.assertFalse((self.root / "out").exists())
 
-    def test_a_page_to_which_none_links_fails_the_build(self) -> None:
-        self.write("docs/b.md", "# B\n")
-        self.assertIn("no page links to docs/b.md", self.build(1, ""))
+    def test_a_page_that_the_table_lacks_fails_the_build(self) -> None:
+        self.write("chaos/docs/b.md", "# B\n")
+        self.assertIn("table of pages lacks chaos/docs/b.md", self.build(1, "[b](b.md)"))
 
     def test_only_an_earlier_site_is_replaced(self) -> None:
         self.build(0, "")
         self.build(0, "")
-        self.assertIn("holds something other than the site", self.script(1, "site", "docs"))
-        self.assertTrue((self.root / "docs/a.md").exists())
+        self.assertIn("holds something other than the site", self.script(1, "site", "chaos"))
+        self.assertTrue((self.root / "chaos/docs/a.md").exists())
 
 
 class Notes(Repository):
@@ -118,7 +124,7 @@ class Notes(Repository):
             self.script(0, "release-notes", "v1.2.3", URL),
             f"* A [page]({files}/docs/a.md#usage), [this one]({files}/.github/CHANGELOG.md#older), and [a definition][install].\n"
             f"* ![A picture]({URL}/raw/v1.2.3/docs/a.svg), `code](a.md)` and [another site](https://127.0.0.1/a.md).\n\n"
-            f"```\none](a.md)\ntwo\n```\n\n[install]: {files}/.github/INSTALL.md\n",
+            f"```\none](a.md)\ntwo\n```\n\n[install]: {files}/.github/UPGRADING.md\n",
         )
 
     def test_a_tag_has_to_be_the_version(self) -> None:

@@ -2,8 +2,8 @@
 
     book.py FOLDER
 
-They are the tracked pages, a page for each file or directory to which those link, and `SUMMARY.md`, the table of contents. That comes from
-the tables and lists of the READMEs, so a new page needs no entry but the one in its README.
+They are the pages of the manual, a page for each file or directory to which those link, and `SUMMARY.md`, the table of contents. That has
+the order of the README's table of pages, so a new page needs no entry but the one there.
 """
 
 import posixpath
@@ -15,6 +15,8 @@ from pathlib import Path
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 HOME = "README.md"
+# The pages of the manual. Other Markdown is shown as any file is.
+PAGE = re.compile(r"(README|chaos/docs/[^/]+|\.github/(CHANGELOG|CONTRIBUTING))\.md")
 # Where the pages of source files are. `book.toml` keeps them out of the search.
 FILES = "files"
 # A browser shows these itself.
@@ -71,7 +73,7 @@ class Book:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.tracked = tracked_files()
-        self.pages = {path: text_of(path) or "" for path in self.tracked if path.endswith(".md")}
+        self.pages = {path: text_of(path) or "" for path in self.tracked if PAGE.fullmatch(path)}
         # The page of each file or directory to which a page links.
         self.listings: dict[str, str] = {}
         self.errors: list[str] = []
@@ -87,6 +89,9 @@ class Book:
             name = self.add_target(path)
             if name is None:
                 self.errors.append(f"{page} links to {path}, which Git does not track; correct the link, or add the file")
+            if path in self.listings:
+                # A file is shown as code, without its headings.
+                heading = ""
             return posixpath.relpath(name or path, posixpath.dirname(visible(page)) or ".") + heading
 
         self.write(visible(page), rewrite_links(page, self.pages[page], rewrite))
@@ -113,61 +118,16 @@ class Book:
                 text = text_of(file)
                 yield f"## `{file.removeprefix(f'{path}/')}`\n\n" + ("This file is not text.\n" if text is None else listing(file, text))
 
-    def links(self, page: str, text: str) -> list[str]:
-        """The pages to which a text links, in its order."""
+    def linked(self, text: str) -> list[str]:
+        """The other pages to which a part of the README links, in its order."""
         found: list[str] = []
 
         def note(path: str, _heading: str) -> str:
             found.append(path)
             return ""
 
-        rewrite_links(page, text, note)
-        return [path for path in dict.fromkeys(found) if path in self.pages and path != page]
-
-    def listed(self, page: str) -> Iterator[tuple[str, str]]:
-        """The pages in the tables and numbered lists of a page, each with the heading under which it stands."""
-        for section in re.split("^## ", self.pages[page], flags=re.MULTILINE):
-            rows = re.findall(r"^(?:\||\d+\. ).*", section, flags=re.MULTILINE)
-            yield from ((section.partition("\n")[0].lstrip("# "), path) for path in self.links(page, "\n".join(rows)))
-
-    def parents(self) -> dict[str, str]:
-        """The page under which each page stands, in the order of the table of contents."""
-        readmes = sorted((page for page in self.pages if posixpath.basename(page) == HOME), key=lambda page: -page.count("/"))
-        parents: dict[str, str] = {}
-        # A page belongs to the nearest README above it that lists it.
-        for readme in readmes:
-            for _, page in self.listed(readme):
-                if page != HOME and page.startswith(readme.removesuffix(HOME)):
-                    parents.setdefault(page, readme)
-        # Otherwise it belongs to another README that lists it.
-        for readme in readmes:
-            for _, page in self.listed(readme):
-                if page != HOME:
-                    parents.setdefault(page, readme)
-        # A page that no README lists belongs to the first page that links to it. The pages of the nearest README are asked first.
-        for readme in readmes:
-            asked = [page for page in parents if parents[page] == readme or readme == HOME] + [readme]
-            for page in asked:
-                for other in self.links(page, self.pages[page]):
-                    if other != HOME and other not in parents and other.startswith(readme.removesuffix(HOME)):
-                        parents[other] = page
-                        asked.append(other)
-        return parents
-
-    def entries(self, page: str, parents: dict[str, str], depth: int) -> Iterator[str]:
-        """The lines of the table of contents for the pages below a page."""
-        sections = {path: heading for heading, path in reversed(list(self.listed(page)))}
-        order = [*(path for _, path in self.listed(page)), *self.links(page, self.pages[page])]
-        children = [path for path in dict.fromkeys(order) if parents.get(path) == page]
-        # The headings of a README group its pages, if it has several.
-        is_grouped = posixpath.basename(page) == HOME and len({sections[child] for child in children if child in sections}) > 1
-        group = None
-        for child in children:
-            if is_grouped and sections.get(child, group) != group:
-                group = sections[child]
-                yield f"{'  ' * depth}- [{group}]()"
-            yield f"{'  ' * (depth + is_grouped)}- [{self.title(child)}]({visible(child)})"
-            yield from self.entries(child, parents, depth + is_grouped + 1)
+        rewrite_links(HOME, text, note)
+        return [path for path in dict.fromkeys(found) if path in self.pages and path != HOME]
 
     def title(self, page: str) -> str:
         heading = re.search("^# (.+)", self.pages[page], flags=re.MULTILINE)
@@ -176,12 +136,14 @@ class Book:
         return heading[1] if heading else page
 
     def build(self) -> None:
-        parents = self.parents()
-        contents = [f"- [{self.title(HOME)}]({HOME})", *self.entries(HOME, parents, 0)]
+        # The table of pages is the one that links to most of them.
+        tables = re.findall(r"(?:^\|.*\n)+", self.pages[HOME], flags=re.MULTILINE)
+        listed = [HOME, *max(map(self.linked, ["", *tables]), key=len)]
+        contents = [f"- [{self.title(page)}]({visible(page)})" for page in listed]
         for page in self.pages:
             self.add_page(page)
-            if page != HOME and page not in parents:
-                self.errors.append(f"no page links to {page}; add it to the table of a README")
+            if page not in listed:
+                self.errors.append(f"the README's table of pages lacks {page}; add it there")
         files = sorted(self.listings.items())
         index = "".join(f"* [`{path}`]({name.removeprefix(f'{FILES}/')})\n" for path, name in files)
         title = "Files that the manual names"

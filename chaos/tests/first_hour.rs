@@ -1,38 +1,6 @@
-//! The commands of the README and the tutorial print what those show.
+//! The first command of the README prints what it shows.
 
-use crate::runs::{Scratch, printed};
-
-const TUTORIAL: &str = include_str!("../docs/first-hour.md");
-
-/// The commands in blocks marked `console`, each with the lines of its output.
-fn transcripts() -> Vec<(&'static str, Vec<&'static str>)> {
-    let blocks = TUTORIAL.split("```console\n").skip(1);
-    let lines = blocks.flat_map(|block| block.lines().take_while(|line| *line != "```"));
-    let mut transcripts: Vec<(_, Vec<_>)> = Vec::new();
-    for line in lines.filter(|line| *line != "…") {
-        match line.strip_prefix("$ ") {
-            Some(command) => transcripts.push((command, Vec::new())),
-            None => transcripts.last_mut().unwrap().1.push(line),
-        }
-    }
-    transcripts
-}
-
-#[test]
-fn the_commands_of_the_first_hour_print_what_it_shows() {
-    let (scratch, transcripts) = (Scratch::new(), transcripts());
-    assert!(transcripts.len() >= 4);
-    for (line, shown) in transcripts {
-        let (variables, arguments) = line.split_once("chaos ").unwrap();
-        let mut command = scratch.command(arguments);
-        command.envs(variables.split_whitespace().filter_map(|variable| variable.split_once('=')));
-        let printed = printed(&command.output().unwrap(), i32::from(shown[0].starts_with("VIOLATION")));
-        let printed_form = testkit::form_of(&printed);
-        for shown in shown {
-            assert!(printed_form.contains(&testkit::form_of(shown)), "{line}: no `{shown}` in\n{printed}");
-        }
-    }
-}
+use crate::runs::Scratch;
 
 /// `.ci/readme` writes that output, from a run on real processes.
 #[test]

@@ -17,8 +17,8 @@ fn every_command_and_flag_copes() {
         assert!(run.as_ref().unwrap().status.success(), "{run:?}");
     }
     // What commands of the manuals read while they are parsed.
-    let readme = include_str!("../../README.md");
-    let store = readme.split("```").find_map(|block| block.strip_prefix("yaml"));
+    let tutorial = include_str!("../../chaos/docs/own-store.md");
+    let store = tutorial.split("```").find_map(|block| block.strip_prefix("yaml"));
     std::fs::create_dir(folder.path().join("workloads")).unwrap();
     for (name, text) in [
         ("my-store.yaml", store.unwrap()),

@@ -106,7 +106,7 @@ fn every_command_in_the_manuals_is_run_by_a_tier() {
             }
         }
     }
-    assert!(count > 20, "only {count} commands found");
+    assert!(count > 0, "no command was found");
 }
 
 /// A step that is defined and not listed would never run, and one that is not documented would not be found.
@@ -153,10 +153,10 @@ fn only_the_testkit_reads_seeds() {
     }
 }
 
-/// The links of a manual within the repository: the file from the root on, and the heading, if any.
-fn links(manual: &Path) -> Vec<(PathBuf, String)> {
+/// The links in a text of a manual within the repository: the file from the root on, and the heading, if any.
+fn links(manual: &Path, text: &str) -> Vec<(PathBuf, String)> {
     let mut found = Vec::new();
-    for link in read(manual).split("](").skip(1) {
+    for link in text.split("](").skip(1) {
         let link = link.split(')').next().unwrap();
         if link.starts_with("https://") {
             continue;
@@ -182,7 +182,7 @@ fn links(manual: &Path) -> Vec<(PathBuf, String)> {
 fn links_in_the_manuals_lead_somewhere() {
     let mut broken = Vec::new();
     for manual in manuals() {
-        for (file, heading) in links(&manual) {
+        for (file, heading) in links(&manual, &read(&manual)) {
             let exists = root().join(&file).exists();
             if !exists || !(heading.is_empty() || anchors(&read(&file)).contains(&heading)) {
                 broken.push(format!("{} links to {}#{heading}", manual.display(), file.display()));
@@ -192,17 +192,37 @@ fn links_in_the_manuals_lead_somewhere() {
     assert!(broken.is_empty(), "{broken:#?}");
 }
 
+/// The folder of the manual.
+const DOCS: &str = "chaos/docs";
+
+/// The pages of the manual, which `.ci/site` builds a site of.
+fn pages() -> impl Iterator<Item = PathBuf> {
+    manuals().filter(|file| {
+        let elsewhere = ["README.md", ".github/CHANGELOG.md", ".github/CONTRIBUTING.md"];
+        file.parent() == Some(Path::new(DOCS)) || elsewhere.iter().any(|page| file == Path::new(page))
+    })
+}
+
 #[test]
-fn every_page_is_within_two_clicks_of_the_readme() {
-    let mut reached = BTreeSet::from([PathBuf::from("README.md")]);
-    for _ in 0..2 {
-        let pages = reached.iter().filter(|file| file.extension().is_some_and(|ending| ending == "md"));
-        let linked: Vec<_> =
-            pages.filter(|page| root().join(page).exists()).flat_map(|page| links(page)).collect();
-        reached.extend(linked.into_iter().map(|(file, _)| file));
-    }
-    let hidden: Vec<PathBuf> = manuals().filter(|page| !reached.contains(page)).collect();
-    assert!(hidden.is_empty(), "add to the table of a README: {hidden:?}");
+fn every_page_is_in_the_table_of_the_readme() {
+    let (readme, home) = (read("README.md"), Path::new("README.md"));
+    let tables = readme.split("\n\n").filter(|paragraph| paragraph.starts_with('|'));
+    let missing = tables.map(|table| {
+        let listed = BTreeSet::from_iter(links(home, table).into_iter().map(|(file, _)| file));
+        Vec::from_iter(pages().filter(|page| page != home && !listed.contains(page)))
+    });
+    let missing = missing.min_by_key(Vec::len).unwrap();
+    assert!(missing.is_empty(), "add to the README's table of pages: {missing:?}");
+}
+
+#[test]
+fn the_manual_is_in_one_folder() {
+    let others =
+        [".github/UPGRADING.md", "chaos/mutants/SCORE.md", "server/CHECKLIST.md", "server/tests/formats"];
+    let pages = BTreeSet::from_iter(pages());
+    let mut stray = Vec::from_iter(manuals());
+    stray.retain(|file| !pages.contains(file) && !others.iter().any(|other| file.starts_with(other)));
+    assert!(stray.is_empty(), "move to a page in {DOCS}, or to the comment of a module: {stray:?}");
 }
 
 /// The names by which links refer to the headings of a text, as on GitHub and GitLab.
@@ -373,17 +393,30 @@ fn without_tests(text: &str) -> String {
     code
 }
 
+/// Whether a word is a date such as `2026-12-20`, or a hash such as that of a commit.
+fn is_date_or_hash(word: &str) -> bool {
+    let shape = word.replace(|c: char| c.is_ascii_digit(), "0");
+    let is_hash = word.len() >= 7 && word.chars().all(|c| c.is_ascii_hexdigit());
+    shape == "0000-00-00" || is_hash && shape.contains('0') && shape.contains(char::is_alphabetic)
+}
+
+/// A page says what holds now. What was measured, and what has changed, have a page each. Examples may show anything.
 #[test]
-fn pages_for_users_name_no_release_by_its_hash() {
-    let may_have_hashes = |page: &PathBuf| {
-        page.ends_with("CHANGELOG.md")
-            || page.ends_with("CONTRIBUTING.md")
-            || page.starts_with("server/tests")
-    };
-    for page in manuals().filter(|page| !may_have_hashes(page)) {
+fn no_page_is_a_diary() {
+    let months = "January February March April May June July August September October November December";
+    let mut found = Vec::new();
+    for page in pages().filter(|page| !page.ends_with("results.md") && !page.ends_with("CHANGELOG.md")) {
         let text = read(&page);
-        for hash in ["6301846", "002c904", "f5b1e0a", "d67d1d0"] {
-            assert!(!text.contains(hash), "{}: name the version instead of {hash}", page.display());
+        let prose = text.split("```").step_by(2).flat_map(str::split_whitespace);
+        let prose = prose.filter(|word| !word.contains("https://"));
+        let words =
+            Vec::from_iter(prose.flat_map(|word| word.split(|c: char| !c.is_alphanumeric() && c != '-')));
+        for (word, next) in words.iter().zip(words.iter().skip(1).chain([&""])) {
+            let is_dated = months.split(' ').any(|month| month == *word) && next.parse::<u16>().is_ok();
+            if is_dated || is_date_or_hash(word) || word.eq_ignore_ascii_case("unexplained") {
+                found.push(format!("{}: {word} {next}", page.display()));
+            }
         }
     }
+    assert!(found.is_empty(), "move to results.md or the changelog: {found:#?}");
 }

@@ -32,7 +32,7 @@ fn a_custom_format_writes_a_recorded_run() {
 
 #[test]
 fn export_supports_every_format_and_the_help_and_the_manual_list_it() {
-    let (run, manual) = (fixture("chaos-violation"), include_str!("../docs/formats.md"));
+    let (run, manual) = (fixture("chaos-violation"), include_str!("../../chaos/docs/reports.md"));
     let help = output_of(run.path(), "export --help");
     for format in FORMATS {
         let name = format.name();

@@ -20,7 +20,7 @@ fn unknown_bug(name: &str, known: &[String]) -> String {
     }
     let advice = match nearest(name, known.iter().map(String::as_str)) {
         Some(id) => format!("did you mean `{id}`?"),
-        None => "chaos/MUTANTS.md lists them".to_owned(),
+        None => "chaos/mutants/cards.yaml lists them".to_owned(),
     };
     format!("{MUTANT_VARIABLE}: there is no planted bug `{}`; {advice}", printable(name))
 }

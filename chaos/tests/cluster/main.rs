@@ -22,6 +22,7 @@ mod leftovers;
 mod links;
 mod locks;
 mod machine_faults;
+mod manual;
 mod namespaces;
 mod old_reads;
 mod operators;

@@ -82,7 +82,7 @@ Planted bugs.
   error: WHITEWATER_MUTANT: there is no planted bug `m37`; did you mean `M37`?
   [2]
   $ WHITEWATER_MUTANT=stale-reads chaos run leader-kill --engine sim --out run
-  error: WHITEWATER_MUTANT: there is no planted bug `stale-reads`; chaos/MUTANTS.md lists them
+  error: WHITEWATER_MUTANT: there is no planted bug `stale-reads`; chaos/mutants/cards.yaml lists them
   [2]
   $ chaos mutants --only M99 --scenarios "$PACKAGE/scenarios" --out run
   error: no such bug: M99; chaos/mutants/cards.yaml lists them

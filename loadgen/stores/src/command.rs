@@ -1,7 +1,7 @@
 //! `target: { command: […] }`: any program that implements `KeyValueService`.
 //!
 //! This target is short for a store file with one port, the client and the observer `raft`, and the network of the machine.
-//! `chaos/docs/stores.md` says what the program has to do.
+//! `chaos/docs/store-reference.md` says what the program has to do.
 
 use std::path::Path;
 use std::sync::Arc;

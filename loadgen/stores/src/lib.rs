@@ -26,7 +26,7 @@
 //!
 //! # Writing a client
 //!
-//! A store needs a client in Rust only to be measured at full speed; `chaos/docs/extending.md` has the steps.
+//! A store needs a client in Rust only to be measured at full speed; `.github/CONTRIBUTING.md` has the steps.
 //! For gRPC, begin with [`echo`]; `target/protobuf.rs` encodes and decodes fields. For SQL, begin with [`galera`]; `target/sql` has
 //! what all databases share. [`redis`] has a login and settings, and [`etcd`] has terms and TLS.
 //!

@@ -1,9 +1,25 @@
 //! Compares a program's output with what a manual shows of it.
 
-/// A text without what differs from run to run: numbers, units of time, and the blanks that align them.
+/// The units that a program chooses by the size of a number.
+const UNITS: [&str; 11] = ["s", "ms", "µs", "ns", "B", "KiB", "MiB", "GiB", "kB", "MB", "k"];
+/// The length of an abbreviated commit.
+const HASH_DIGITS_MIN: usize = 7;
+
+/// A text without what differs from run to run: numbers with their signs and units, hashes, and the blanks that align them.
 pub fn form_of(text: &str) -> String {
-    let without_numbers = text.replace(|c: char| c.is_ascii_digit() || ".,".contains(c), "");
-    let words = without_numbers.split_whitespace();
-    let words = words.filter(|word| !["s", "ms", "µs"].contains(word));
-    Vec::from_iter(words).join(" ")
+    let is_of_word = |c: char| c.is_alphanumeric();
+    let mut form = String::new();
+    for piece in text.split_inclusive(|c| !is_of_word(c)) {
+        let word = piece.trim_end_matches(|c| !is_of_word(c));
+        let is_hash = word.len() >= HASH_DIGITS_MIN && word.chars().all(|c| c.is_ascii_hexdigit());
+        if (is_hash || word.starts_with(|c: char| c.is_ascii_digit())) && form.ends_with(['+', '-', '−']) {
+            form.pop();
+        }
+        let letters = word.replace(|c: char| c.is_ascii_digit(), "");
+        if !is_hash && !UNITS.contains(&letters.as_str()) {
+            form += &letters;
+        }
+        form += piece[word.len()..].trim_matches(['.', ',']);
+    }
+    Vec::from_iter(form.split_whitespace()).join(" ")
 }

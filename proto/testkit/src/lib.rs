@@ -1,8 +1,9 @@
 //! What the tests of all packages share: seeds, waiting for a condition, functions that run as processes, terminals, golden files,
-//! transcripts, and the check of a command line.
+//! transcripts, the blocks of the manual, and the check of a command line.
 //!
 //! This package is internal. It is a dependency of tests only, and may change in any release.
 
+mod blocks;
 mod commands;
 mod form;
 mod golden;
@@ -12,6 +13,7 @@ mod terminal;
 mod transcript;
 mod wait;
 
+pub use blocks::Block;
 pub use commands::Commands;
 pub use form::form_of;
 pub use golden::golden;

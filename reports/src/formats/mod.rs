@@ -1,7 +1,7 @@
 //! Export formats for finished runs, one file each.
 //!
 //! **To add a format**, write a file here with a type that implements [`Format`], declare the file below, list the type in
-//! [`FORMATS`], and add a row to the table in `docs/formats.md`. `reports export` and `loadgen export` then accept it and list it
+//! [`FORMATS`], and add a row to the table in `chaos/docs/reports.md`. `reports export` and `loadgen export` then accept it and list it
 //! in their help. `examples/own_format.rs` is a complete example.
 //!
 //! Every format says how the run ended, from [`Run::ending`]. One that has no place for that refuses a run that has failed.

@@ -219,7 +219,7 @@ pub async fn run(
 fn plant_bugs(args: &Args) -> Result<(), NodeError> {
     let mut bugs = crate::mutants::of_environment().map_err(|name| {
         NodeError::Usage(format!(
-            "WHITEWATER_MUTANT: there is no planted bug `{}`; chaos/MUTANTS.md lists them",
+            "WHITEWATER_MUTANT: there is no planted bug `{}`; chaos/mutants/cards.yaml lists them",
             name.escape_debug()
         ))
     })?;

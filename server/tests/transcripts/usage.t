@@ -33,7 +33,7 @@ The flags of a node. Nothing is created for a node that cannot be.
 A mistyped planted bug. The missing file would end a node that has accepted the variable.
 
   $ WHITEWATER_MUTANT=M37,,m38 refusal node --port 0 --single-node --admin-token-file missing
-  error: WHITEWATER_MUTANT: there is no planted bug `m38`; chaos/MUTANTS.md lists them
+  error: WHITEWATER_MUTANT: there is no planted bug `m38`; chaos/mutants/cards.yaml lists them
   [2]
 
 A busy port is named with what to do.

@@ -70,7 +70,7 @@ fn digest(cluster: &Cluster) -> String {
 
 /// Gives the login the role that the manual shows for pods that run already, in the namespace `demo`.
 fn allow_running_pods(cluster: &Cluster, labels: &str) {
-    let manual = include_str!("../../../../docs/external-clusters.md").lines().map(str::trim);
+    let manual = include_str!("../../../../docs/drills.md").lines().map(str::trim);
     let rules: Vec<&str> = manual.filter_map(|line| line.strip_prefix("- { apiGroups")).collect();
     let role = format!(
         "apiVersion: rbac.authorization.k8s.io/v1\nkind: Role\nmetadata: {{ name: ci }}\nrules:\n- {{ apiGroups{}",

@@ -1,4 +1,4 @@
-//! The lines that a client program reads and writes. `chaos/docs/client-programs.md` is their manual.
+//! The lines that a client program reads and writes. `chaos/docs/store-reference.md` is their manual.
 
 use std::time::Duration;
 

@@ -79,7 +79,7 @@ fn draft(types: &Types, proto: &str) -> Result<String, String> {
         guess(&unary, "delete", DELETE, &[key], write_rules),
     ];
     let mut text = format!(
-        "# Guessed from the names of methods and fields; chaos/docs/grpc.md has the rest.\n\
+        "# Guessed from the names of methods and fields; chaos/docs/store-reference.md has the rest.\n\
          # The first rule that matches says what an answer means. If none does, the outcome is unknown, which is always safe.\n\
          client:\n  grpc:\n{proto}"
     );
