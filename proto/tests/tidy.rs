@@ -218,7 +218,7 @@ fn every_page_is_in_the_table_of_the_readme() {
 #[test]
 fn the_manual_is_in_one_folder() {
     let others =
-        [".github/UPGRADING.md", "chaos/mutants/SCORE.md", "server/CHECKLIST.md", "server/tests/formats"];
+        [".github/UPGRADING.md", "chaos/mutants/score.md", "server/CHECKLIST.md", "server/tests/formats"];
     let pages = BTreeSet::from_iter(pages());
     let mut stray = Vec::from_iter(manuals());
     stray.retain(|file| !pages.contains(file) && !others.iter().any(|other| file.starts_with(other)));
