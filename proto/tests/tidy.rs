@@ -60,10 +60,8 @@ fn the_top_level_holds_nothing_else() {
         "build.rs",
         "chaos",
         "data",
-        // The README has its reader save it.
-        "dqlite.yaml",
         "loadgen",
-        // `chaos --help` shows how to create it.
+        // The README has its reader save it.
         "my-first.yaml",
         "proto",
         "reports",
@@ -82,15 +80,13 @@ fn manuals() -> impl Iterator<Item = PathBuf> {
 
 /// The scripts of the tiers of tests, and of the measurements.
 const TIERS: [&str; 4] = [".ci/run", ".ci/release", ".ci/nightly", ".ci/measure"];
-/// Commands of the manuals that do a part of what a step does.
-const PARTS_OF_STEPS: [&str; 2] = ["cargo test -p checker", "chaos run --gallery --target redis"];
 
 /// A block marked `sh` holds commands for a fresh clone. Other blocks may hold placeholders.
 #[test]
 fn every_command_in_the_manuals_is_run_by_a_tier() {
     let scripts = TIERS.map(read).concat() + &read(".ci/lib.sh");
     let commands = scripts.lines().map(|line| line.trim_start().trim_start_matches("check "));
-    let commands: Vec<&str> = commands.chain(PARTS_OF_STEPS).collect();
+    let commands: Vec<&str> = commands.collect();
     let mut count = 0;
     for manual in manuals() {
         for block in read(&manual).split("```sh\n").skip(1) {

@@ -35,6 +35,17 @@ macro_rules! pages {
 
 pages! {
     readme: "README.md",
+    ci: "chaos/docs/ci.md",
+    compare: "chaos/docs/compare.md",
+    failures: "chaos/docs/failures.md",
+    fault_models: "chaos/docs/fault-models.md",
+    files: "chaos/docs/files.md",
+    first_hour: "chaos/docs/first-hour.md",
+    measure: "chaos/docs/measure.md",
+    reports: "chaos/docs/reports.md",
+    results: "chaos/docs/results.md",
+    scenarios: "chaos/docs/scenarios.md",
+    verdicts: "chaos/docs/verdicts.md",
 }
 
 #[test]

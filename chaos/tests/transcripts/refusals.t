@@ -88,7 +88,7 @@ Planted bugs.
   error: no such bug: M99; chaos/mutants/cards.yaml lists them
   [2]
   $ chaos mutants --only P2 --scenarios "$PACKAGE/scenarios" --out run
-  error: P2 only makes the store slow, which no check can detect: use `loadgen compare` as shown in chaos/MUTANTS.md
+  error: P2 only makes the store slow, which no check can detect: use `loadgen compare` as shown in chaos/mutants/score.md
   [2]
 
 Benchmarks.

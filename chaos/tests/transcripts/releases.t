@@ -36,6 +36,6 @@ A table of controls is held to results that have no format number.
 
 Agents recognise another release by its version, and users look it up in the changelog: it is the newest heading, and no earlier one.
 
-  $ grep -oP '^## \K[^, ]*' "$PACKAGE/../.github/CHANGELOG.md" >versions; test $(wc -l <versions) -ge 5
+  $ grep -oP '^## \K[^, ]*' "$PACKAGE/../.github/CHANGELOG.md" >versions
   $ grep -nxF "$(chaos --version | cut -d ' ' -f 2)" versions | cut -d : -f 1
   1

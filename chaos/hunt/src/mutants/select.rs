@@ -19,7 +19,7 @@ pub fn select_mutants(only: &[String]) -> Result<Vec<Card>, String> {
             return Err(format!("{id} is not available: {why}"));
         }
         if !card.is_for_checks() {
-            let advice = "use `loadgen compare` as shown in chaos/MUTANTS.md";
+            let advice = "use `loadgen compare` as shown in chaos/mutants/score.md";
             return Err(format!("{id} only makes the store slow, which no check can detect: {advice}"));
         }
         if card.on_processes {
