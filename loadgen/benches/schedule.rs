@@ -1,11 +1,10 @@
-//! The cost of the next arrival time and the next operation.
+//! The cost of the next arrival time.
 
 use std::hint::black_box;
 use std::time::Duration;
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use engine::schedule::{Arrivals, Rate, Schedule, Spacing, parse_stages};
-use engine::workload::{Workload, WorkloadConfig};
 
 fn plans(criterion: &mut Criterion) {
     let rate = Rate::per_second(5000);
@@ -58,26 +57,5 @@ fn replay() -> Arrivals {
     Arrivals::Replay(engine::schedule::Replay::read(&file).expect("this is a plan"))
 }
 
-fn operations(criterion: &mut Criterion) {
-    let workload = Workload::new(WorkloadConfig::default(), 7).expect("the default workload is valid");
-    let mut number = 0;
-    criterion.bench_function("operation by number", |bencher| {
-        bencher.iter(|| {
-            number += 1;
-            black_box(workload.operation(number, 0))
-        });
-    });
-    criterion.bench_function("self-checking value of 256 bytes", |bencher| {
-        bencher.iter(|| {
-            number += 1;
-            black_box(workload.value(number, "k17"))
-        });
-    });
-    let (value, _) = workload.value(1, "k17");
-    criterion.bench_function("inspect a value of 256 bytes", |bencher| {
-        bencher.iter(|| black_box(workload.inspect("k17", &value)));
-    });
-}
-
-criterion_group!(benches, plans, operations);
+criterion_group!(benches, plans);
 criterion_main!(benches);

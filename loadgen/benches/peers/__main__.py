@@ -1,4 +1,4 @@
-"""Measures the store against etcd, and loadgen against h2load, redis-benchmark and pgbench. Prints one Markdown table.
+"""Measures loadgen on each way into a store against the usual tool, and the reference store against etcd. Prints one Markdown table.
 
 `loadgen/docs/peers.md` says what is measured, and where the two sides differ.
 """
@@ -9,59 +9,83 @@ import os
 import signal
 import sys
 import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
-import clients
 import stores
-from programs import Failed, Programs
-from trials import Plan, table
+from programs import Failed, Programs, named
+from trials import CASES, HEAD, Load
+from ways import FEW_CASES, ROOT, WAYS, clients
 
-ROOT = Path(__file__).resolve().parents[3]
-PARTS: dict[str, type[stores.Stores | clients.Peer]] = {
-    "store": stores.Stores,
-    "h2load": clients.H2load,
-    "redis-benchmark": clients.RedisBenchmark,
-    "pgbench": clients.Pgbench,
-}
+PARTS = [*WAYS, "store"]
+failures: list[str] = []
 
 
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python3 loadgen/benches/peers", description=__doc__)
-    parser.add_argument("--part", action="append", choices=PARTS, help="measure only this; repeatable [all]")
-    parser.add_argument("--trials", type=int, default=3, metavar="N", help="of each side [3]")
-    parser.add_argument("--seconds", type=float, default=1.5, metavar="S", help="length of a trial [1.5]")
-    parser.add_argument("--many-keys", type=int, default=Plan.many_keys, metavar="N", help="of the large loads [%(default)s]")
-    parser.add_argument("--programs", type=Path, default=ROOT / "target/release", metavar="DIR",
-                        help="with loadgen and chaos [target/release]")
-    parser.add_argument("--etcd", type=Path, default=ROOT / "target/tools/etcd", metavar="DIR",
-                        help="with a current etcd [target/tools/etcd]")
+    add = parser.add_argument
+    add("--part", action="append", choices=PARTS, help="measure only this; repeatable [all]")
+    add("--case", action="append", choices=CASES,
+        help=f"measure only this load; repeatable [all; for etcd, galera, nats, zookeeper and store: {', '.join(FEW_CASES)}]")
+    add("--value-size", type=int, default=100, metavar="BYTES", help="of all cases but `large` [%(default)s]")
+    add("--keys", type=int, default=1000, metavar="N", help="of all cases but `many-keys` [%(default)s]")
+    add("--connections", type=int, metavar="N", help="[that of the part]")
+    add("--depth", type=int, metavar="N", help="requests in flight on each connection, in the parts that pipeline [that of the part]")
+    add("--trials", type=int, default=3, metavar="N", help="of each side [%(default)s]")
+    add("--seconds", type=float, default=0.8, metavar="S", help="length of a trial [%(default)s]")
+    add("--programs", type=Path, default=ROOT / "target/release", metavar="DIR",
+        help="with loadgen and server, and for galera and zookeeper with chaos [target/release]")
+    add("--etcd", type=Path, default=ROOT / "target/tools/etcd", metavar="DIR", help="with a current etcd [target/tools/etcd]")
     asked = parser.parse_args()
-    if min(asked.trials, asked.many_keys) < 1 or not 0.1 <= asked.seconds < math.inf:
-        parser.error("--trials and --many-keys must be at least 1, and --seconds at least 0.1")
+    counts = (asked.value_size, asked.keys, asked.connections, asked.depth, asked.trials)
+    if any(count is not None and count < 1 for count in counts) or not 0.1 <= asked.seconds < math.inf:
+        parser.error("sizes and counts must be at least 1, and --seconds at least 0.1")
     return asked
 
 
-def measure(asked: argparse.Namespace, scratch: Path) -> str:
-    programs = Programs(asked.programs.resolve(), asked.etcd.resolve(), scratch)
-    plan = Plan(asked.trials, asked.seconds, asked.many_keys)
-    # Each part asks its programs for their versions, so a missing one is named before the first trial.
-    parts = [part(programs, plan) for name, part in PARTS.items() if name in (asked.part or PARTS)]
-    rows = [row for part in parts for row in part.rows()]
-    return (
-        f"{programs.version} on {len(os.sched_getaffinity(0))} cores. Median (minimum to maximum) of {plan.trials} alternating trials"
-        f" of {plan.seconds:g} s.\n\n{table(rows)}"
-    )
+@contextmanager
+def reported(what: str) -> Iterator[None]:
+    """A failure ends only this measurement."""
+    try:
+        yield
+    except (Failed, OSError, LookupError) as reason:
+        failures.append(what)
+        print(f"error: {what}: {reason if isinstance(reason, Failed) else repr(reason)}", file=sys.stderr)
+
+
+def measure(part: str, asked: argparse.Namespace, programs: Programs) -> None:
+    way = WAYS.get(part, WAYS["raft"])
+    base = Load(asked.value_size, asked.keys, asked.seconds, connections=asked.connections or way.connections, depth=way.depth)
+    if way.depth > 1 and asked.depth:
+        base = replace(base, depth=asked.depth)
+    is_store = part == "store"
+    with nullcontext(partial(stores.measure, programs, asked.trials)) if is_store else clients(part, programs, base, asked.trials) as one:
+        for case, vary in CASES.items():
+            if case in (asked.case or (FEW_CASES if is_store else way.cases)) and not (is_store and vary(base).share):
+                with reported(f"{part} ({case})"):
+                    one(vary(base))
 
 
 def main() -> None:
     asked = arguments()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda *_: sys.exit(130))
-    try:
-        with tempfile.TemporaryDirectory(prefix="whitewater-peers-") as scratch:
-            print(measure(asked, Path(scratch)))
-    except Failed as reason:
-        sys.exit(f"error: {reason}")
+    # Debian has nginx and nats-server there.
+    os.environ["PATH"] += ":/usr/sbin"
+    with tempfile.TemporaryDirectory(prefix="whitewater-peers-") as scratch, reported("loadgen"):
+        # As root, PostgreSQL runs as another user.
+        Path(scratch).chmod(0o711)
+        programs = Programs(asked.programs.resolve(), asked.etcd.resolve(), Path(scratch))
+        print(named(programs.path("loadgen")), end=". ")
+        print(f"Median (minimum to maximum) of {asked.trials} alternating trials of {asked.seconds:g} s.\n\n{HEAD}", flush=True)
+        for part in asked.part or PARTS:
+            with reported(part):
+                measure(part, asked, programs)
+    if failures:
+        sys.exit(f"error: not measured: {', '.join(failures)}")
 
 
 if __name__ == "__main__":

@@ -10,12 +10,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from programs import VALUE_BYTES, Failed, Finished, run
+from programs import TIMEOUT, Failed, Finished, run
+from trials import FIRST_KEY, Load, Sample
 
 # The headers that loadgen sends.
-HEADERS = ["content-type: application/grpc", "te: trailers", "grpc-timeout: 2000000u"]
-# A connection on which nothing happens for this many seconds is given up.
-TIMEOUT = 30
+HEADERS = ["content-type: application/grpc", "te: trailers", f"grpc-timeout: {TIMEOUT * 10**6}u"]
 
 
 def varint(number: int) -> bytes:
@@ -53,44 +52,37 @@ RAFT = Service({"put": "/raft.KeyValueService/Put", "get": "/raft.KeyValueServic
 ETCD = Service({"put": "/etcdserverpb.KV/Put", "get": "/etcdserverpb.KV/Range"}, lambda answer: parse(parse(answer)[1])[3])
 
 
-def check(service: Service, operation: str, count: int, data: int, before: bytes, after: bytes) -> None:
+def check(service: Service, load: Load, count: int, data: int, before: bytes, after: bytes) -> None:
     """Fails unless all `count` calls between these two answers have succeeded. Their answers had `data` bytes; an error has none."""
-    if operation == "put":
+    if load.operation == "put":
         writes = service.position(after[5:]) - service.position(before[5:]) - 1
         if writes != count:
             raise Failed(f"the store has executed {writes} writes for {count} puts of h2load")
-    elif len(before) < VALUE_BYTES or data != count * len(before):
+    elif len(before) < load.value_bytes or data != count * len(before):
         raise Failed(f"{count} reads of h2load returned {data} bytes, and a single one {len(before)}: some have failed, or found nothing")
 
 
-@dataclass(frozen=True)
-class Call:
-    service: Service
-    node: str
-    operation: str
-    key: bytes
-    scratch: Path
+def repeat(service: Service, load: Load, node: str, count: int, scratch: Path) -> Sample:
+    """All calls are for one key."""
+    key, body = str(FIRST_KEY).encode(), scratch / "request"
+    body.write_bytes(framed(key, b"v" * load.value_bytes) if load.operation == "put" else framed(key))
 
-    def send(self, *command: str) -> Finished:
-        body = self.scratch / "request"
-        body.write_bytes(framed(self.key, b"v" * VALUE_BYTES) if self.operation == "put" else framed(self.key))
+    def send(*command: str) -> Finished:
         headers = [f"--header={header}" for header in HEADERS]
-        return run([*command, f"--data={body}", *headers, f"http://{self.node}{self.service.paths[self.operation]}"])
+        return run([*command, f"--data={body}", *headers, f"http://{node}{service.paths[load.operation]}"])
 
-    def once(self) -> bytes:
+    def once() -> bytes:
         """The answer, with its prefix."""
-        answer = self.send("nghttp", f"--timeout={TIMEOUT}").output
+        answer = send("nghttp", f"--timeout={TIMEOUT}").output
         if not answer:
-            said = self.send("nghttp", "--verbose", f"--timeout={TIMEOUT}").output.decode(errors="replace")
-            raise Failed(f"{self.node} does not execute a {self.operation}: {', '.join(re.findall(r'grpc-(?:status|message): .*', said))}")
+            said = send("nghttp", "--verbose", f"--timeout={TIMEOUT}").output.decode(errors="replace")
+            raise Failed(f"{node} does not execute a {load.operation}: {', '.join(re.findall(r'grpc-(?:status|message): .*', said))}")
         return answer
 
-    def repeat(self, connections: int, depth: int, count: int) -> tuple[float, float]:
-        """The CPU time of h2load in seconds, and the calls per second."""
-        before = self.once()
-        load = [f"--clients={connections}", f"--max-concurrent-streams={depth}", f"--requests={count}"]
-        finished = self.send("h2load", *load, f"--connection-inactivity-timeout={TIMEOUT}")
-        if int(finished.find(r"^requests: .* (\d+) succeeded")) != count:
-            raise Failed(f"h2load: {finished.find(r'^(requests: .*)')}")
-        check(self.service, self.operation, count, int(finished.find(r"^traffic: .*\((\d+)\) data")), before, self.once())
-        return finished.cpu, float(finished.find(r"^finished in .*?, ([\d.]+) req/s"))
+    before = once()
+    shape = [f"--clients={load.connections}", f"--max-concurrent-streams={load.depth}", f"--requests={count}"]
+    finished = send("h2load", *shape, f"--connection-inactivity-timeout={TIMEOUT}")
+    if int(finished.find(r"^requests: .* (\d+) succeeded")) != count:
+        raise Failed(f"h2load: {finished.find(r'^(requests: .*)')}")
+    check(service, load, count, int(finished.find(r"^traffic: .*\((\d+)\) data")), before, once())
+    return Sample(finished.cpu, count, float(finished.find(r"^finished in .*?, ([\d.]+) req/s")))

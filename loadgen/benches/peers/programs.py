@@ -1,20 +1,23 @@
-"""Runs programs and clusters, and ends them again."""
+"""Runs programs on their cores, and ends them again."""
 
 import json
 import os
 import re
-import resource
 import shutil
 import subprocess
 import tempfile
+import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any
 
-VALUE_BYTES = 256
 INSTALL = "`.ci/measure peers` builds and installs all that is needed"
+CORES = sorted(os.sched_getaffinity(0))
+CLIENT, SERVERS = CORES[:1], CORES[-1:]
+# Large values queue up at servers that share one core.
+TIMEOUT = 30
 
 
 class Failed(Exception):
@@ -24,7 +27,8 @@ class Failed(Exception):
 @dataclass(frozen=True)
 class Finished:
     output: bytes
-    # User and system time of all threads, in seconds.
+    errors: str
+    # User and system time of all threads, without that of child processes, in seconds.
     cpu: float
 
     def find(self, pattern: str) -> str:
@@ -32,93 +36,88 @@ class Finished:
         text = self.output.decode(errors="replace")
         match = re.search(pattern, text, re.MULTILINE)
         if match is None:
-            raise Failed(f"the output lacks {pattern!r}:\n{text}")
+            raise Failed(f"the output lacks {pattern!r}:\n{text}{self.errors}")
         return match[1]
 
 
-@contextmanager
-def started(command: Sequence[str], errors: IO[bytes], variables: Mapping[str, str]) -> Iterator[subprocess.Popen[bytes]]:
-    # Variables such as PGHOSTADDR would send a client elsewhere.
-    inherited = {name: os.environ[name] for name in ("PATH", "TMPDIR") if name in os.environ}
-    try:
-        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=errors, env={**inherited, **variables})
-    except OSError as error:
-        raise Failed(f"cannot run {command[0]}: {error.strerror}; {INSTALL}") from None
-    with process:
-        try:
-            yield process
-        finally:
-            if process.poll() is None:
-                stop(process)
-
-
-def stop(process: subprocess.Popen[bytes]) -> None:
-    # Our programs then stop their nodes, and remove their data.
-    process.terminate()
-    try:
-        process.communicate(timeout=30)
-    except subprocess.TimeoutExpired:
-        process.kill()
-
-
-def failure(command: Sequence[str], code: int, errors: IO[bytes]) -> Failed:
-    errors.seek(0)
-    return Failed(f"`{' '.join(command)}` ended with {code}: {errors.read().decode(errors='replace').strip()}")
-
-
-def run(command: Sequence[str], variables: Mapping[str, str] | None = None) -> Finished:
-    before = resource.getrusage(resource.RUSAGE_CHILDREN)
-    with tempfile.TemporaryFile() as errors, started(command, errors, variables or {}) as process:
-        output, _ = process.communicate()
-        if process.returncode != 0:
-            raise failure(command, process.returncode, errors)
-    after = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return Finished(output, after.ru_utime - before.ru_utime + after.ru_stime - before.ru_stime)
-
-
-def version(program: str) -> str:
-    return run([program, "--version"]).find(r"(\d+\.\d+(?:\.\d+)?)")
+def text_of(file: IO[bytes]) -> str:
+    file.seek(0)
+    return file.read().decode(errors="replace").strip()[-2000:]
 
 
 @dataclass(frozen=True)
-class Store:
-    name: str
-    scheme: str
-    # For the program that starts its nodes.
-    variables: Mapping[str, str]
+class Process:
+    command: Sequence[str]
+    child: subprocess.Popen[bytes]
+    output: IO[bytes]
+    errors: IO[bytes]
+
+    def failure(self) -> Failed:
+        return Failed(f"`{' '.join(self.command)[:500]}` ended with {self.child.wait()}: {text_of(self.errors)}")
 
 
+@contextmanager
+def started(command: Sequence[str], cores: Sequence[int], variables: Mapping[str, str] = {}, user: str | None = None) -> Iterator[Process]:
+    if not shutil.which(command[0]):
+        raise Failed(f"cannot run {command[0]}; {INSTALL}")
+    # Variables such as PGHOSTADDR would send a client elsewhere.
+    inherited = {name: os.environ[name] for name in ("PATH", "TMPDIR") if name in os.environ}
+    pinned = ["taskset", "--cpu-list", ",".join(map(str, cores)), *command]
+    # Both append, so that reading them does not move the place at which the program writes.
+    with tempfile.TemporaryFile("a+b") as output, tempfile.TemporaryFile("a+b") as errors:
+        child = subprocess.Popen(pinned, stdin=subprocess.DEVNULL, stdout=output, stderr=errors, env={**inherited, **variables}, user=user)
+        try:
+            yield Process(command, child, output, errors)
+        finally:
+            # Our programs then stop their nodes, and remove their data.
+            child.terminate()
+            try:
+                child.wait(TIMEOUT)
+            except subprocess.TimeoutExpired:
+                child.kill()
+                child.wait()
+
+
+def run(command: Sequence[str], cores: Sequence[int] = CLIENT, variables: Mapping[str, str] = {}, user: str | None = None) -> Finished:
+    with started(command, cores, variables, user) as process:
+        os.waitid(os.P_PID, process.child.pid, os.WEXITED | os.WNOWAIT)
+        # This is the clock of `clock_getcpuclockid`, which Python lacks. `getrusage` would add the time of a client program.
+        cpu = time.clock_gettime(~process.child.pid << 3 | 2)
+        if process.child.wait() != 0:
+            raise process.failure()
+        process.output.seek(0)
+        return Finished(process.output.read(), text_of(process.errors), cpu)
+
+
+def named(program: str) -> str:
+    """With its version, which some programs print as an error."""
+    with started([program, "--version"], CLIENT) as process:
+        process.child.wait()
+        versions = re.findall(r"\d+\.\d+(?:\.\d+)?", f"{text_of(process.output)}\n{text_of(process.errors)}".strip().partition("\n")[0])
+    return f"{Path(program).name} {max(versions, key=len, default='')}"
+
+
+@dataclass(frozen=True)
 class Programs:
-    """Whitewater's programs, and a directory for their files."""
+    """The directories of Whitewater's programs, of a current etcd, and for all files."""
 
-    def __init__(self, directory: Path, etcd: Path, scratch: Path) -> None:
-        self.loadgen, self.chaos = str(directory / "loadgen"), str(directory / "chaos")
-        self.etcd, self.scratch = etcd, scratch
-        self.version = f"Whitewater {version(self.loadgen)}"
+    directory: Path
+    etcd: Path
+    scratch: Path
 
-    def current_etcd(self) -> Store:
-        return Store(f"etcd {version(str(self.etcd / 'etcd'))}", "etcd", {"PATH": f"{self.etcd}:{os.environ['PATH']}"})
+    def path(self, name: str) -> str:
+        return str((self.etcd if name == "etcd" else self.directory) / name)
 
-    def load(self, options: Sequence[str], variables: Mapping[str, str] | None = None) -> tuple[Any, float]:
-        """The summary of a `loadgen run` in which every operation has succeeded, and its CPU time."""
+    def loadgen(self, options: Sequence[str], cores: Sequence[int] = CLIENT) -> tuple[Any, float]:
+        """The summary of a `loadgen run` in which no operation has failed, with the `lag` of its `load.json`; and its CPU time."""
         folder = self.scratch / "run"
-        size = [] if any(option.startswith("--value-size") for option in options) else [f"--value-size={VALUE_BYTES}"]
-        command = [self.loadgen, "run", "--closed", *size, "--json", f"--out={folder}", *options]
-        finished = run(command, variables)
-        shutil.rmtree(folder)
-        summary = json.loads(finished.output)
+        command = [self.path("loadgen"), "run", "--json", f"--out={folder}", f"--timeout={TIMEOUT}s", f"--drain={TIMEOUT}s", *options]
+        try:
+            finished = run(command, cores, {"PATH": f"{self.etcd}:{self.directory}:{os.environ['PATH']}"})
+            summary = {**json.loads(finished.output), "lag": json.loads((folder / "load.json").read_text()).get("lag")}
+        finally:
+            shutil.rmtree(folder, ignore_errors=True)
         counts = summary["load"]["counts"]
-        if summary["partial"] or counts["ok"] != summary["load"]["planned"]:
-            raise Failed(f"not all operations of `{' '.join(command)}` succeeded: {counts}")
+        if summary["partial"] or counts["failed"] or counts["unknown"] or summary["outcomes"].get("not_found"):
+            raise Failed(f"operations of `{' '.join(command)}` have failed, or found nothing: {counts}, {summary['outcomes']}")
         return summary, finished.cpu
-
-    @contextmanager
-    def cluster(self, store: Store, nodes: int) -> Iterator[list[str]]:
-        """The endpoints of a new cluster."""
-        command = [self.chaos, "up", f"--target={store.scheme}", f"--nodes={nodes}", "--json"]
-        with tempfile.TemporaryFile() as errors, started(command, errors, store.variables) as process:
-            assert process.stdout
-            line = process.stdout.readline()
-            if not line:
-                raise failure(command, process.wait(), errors)
-            yield json.loads(line)["endpoints"]

@@ -1,37 +1,12 @@
 """The reference store against a current etcd, under the load of `loadgen`."""
 
 import math
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from programs import Programs, Store
-from trials import Plan, Row
-
-RAFT = Store("raft", "raft", {})
-IN_FLIGHT = 256
-
-
-@dataclass(frozen=True)
-class Load:
-    name: str
-    operation: str
-    options: tuple[str, ...] = ()
-    # How many times as long as planned a trial is. With a million keys, it must be long enough for a snapshot.
-    length: int = 1
-
-
-def loads(many_keys: int) -> list[Load]:
-    many = (f"--key-space={many_keys}",)
-    return [
-        Load("puts", "put"),
-        Load("linearizable reads", "get"),
-        Load(f"puts, {many_keys:,} keys", "put", many, 12),
-        Load(f"linearizable reads, {many_keys:,} keys", "get", many),
-        Load("puts of 64 KiB", "put", ("--value-size=64KiB", "--timeout=30s"), 3),
-    ]
-
+from programs import CORES, Programs, named
+from trials import LARGE_BYTES, Load, compared, in_turns, row
 
 # The figures taken from the summary of a run with one kind of operation. One with too few operations has no p99.
 MEASURES: dict[str, Callable[[Any, str], float]] = {
@@ -41,22 +16,18 @@ MEASURES: dict[str, Callable[[Any, str], float]] = {
 }
 
 
-class Stores:
-    def __init__(self, programs: Programs, plan: Plan) -> None:
-        self.programs, self.plan = programs, plan
-        self.peer = programs.current_etcd()
+def trial(programs: Programs, scheme: str, load: Load) -> Any:
+    """On a new cluster, whose nodes reach each other directly. With large values, it has to be long enough for a snapshot."""
+    seconds = load.seconds * (4 if load.value_bytes >= LARGE_BYTES else 1.5)
+    preload = ["--preload"] if load.operation == "get" else []
+    times = [f"--warmup={seconds / 3:.3f}s", f"--duration={seconds:.3f}s"]
+    # `loadgen` takes the first of two cores, and leaves the other to the nodes.
+    target = [f"--target={scheme}://", "--dedicated-cores"]
+    return programs.loadgen([*target, *load.records(), *load.options(), *preload, *times], CORES[:2])[0]
 
-    def rows(self) -> Iterator[Row]:
-        for load in loads(self.plan.many_keys):
-            name = f"{load.name}, {IN_FLIGHT} in flight"
-            done = self.plan.in_turns(name, {store.name: partial(self.trial, store, load) for store in (RAFT, self.peer)})
-            for measure, read in MEASURES.items():
-                ours, peer = ((side, [read(summary, load.operation) for summary in trials]) for side, trials in done.items())
-                yield Row(name, measure, *ours, *peer)
 
-    def trial(self, store: Store, load: Load) -> Any:
-        """On a new cluster, whose nodes reach each other directly."""
-        milliseconds = round(self.plan.seconds * load.length * 1000)
-        options = [f"--target={store.scheme}://", f"--clients={IN_FLIGHT}", f"--mix={load.operation}=1", "--preload", *load.options]
-        times = [f"--warmup={milliseconds // 3}ms", f"--duration={milliseconds}ms"]
-        return self.programs.load([*options, *times, "--no-history", "--no-report"], store.variables)[0]
+def measure(programs: Programs, trials: int, load: Load) -> None:
+    sides = {"raft": partial(trial, programs, "raft", load), named(programs.path("etcd")): partial(trial, programs, "etcd", load)}
+    done = in_turns(trials, sides)
+    for name, read in MEASURES.items():
+        row("store", load, name, *compared({side: [read(summary, load.operation) for summary in runs] for side, runs in done.items()}))

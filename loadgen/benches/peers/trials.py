@@ -1,44 +1,77 @@
-"""Alternating trials, and the table of their results."""
+"""Loads, alternating trials, and the rows of their results."""
 
 import math
 import statistics
-import sys
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
-from typing import TypeVar
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Self
 
-T = TypeVar("T")
+# The keys of pgbench can only be numbers.
+FIRST_KEY = 10**15
+LARGE_BYTES = 64 * 1024
+MANY_KEYS = 1_000_000
+HEAD = "| part | load | measure | ours | peer | its result | ours / peer |\n|---|---|---|---|---|---|---|"
 
 
 @dataclass(frozen=True)
-class Plan:
-    trials: int
+class Load:
+    value_bytes: int
+    keys: int
     seconds: float
-    many_keys: int = 1_000_000
+    operation: str = "put"
+    connections: int = 2
+    # The requests in flight on each connection.
+    depth: int = 128
+    # The rate of an open loop, as a share of what the closed loop has reached.
+    share: float | None = None
 
-    def in_turns(self, load: str, sides: Mapping[str, Callable[[], T]]) -> dict[str, list[T]]:
-        """The results of each side. The order is A B C, C B A, …, so that a drift of the machine favours none."""
-        results: dict[str, list[T]] = {name: [] for name in sides}
-        for trial in range(self.trials):
-            print(f"{load}: trial {trial + 1} of {self.trials}", file=sys.stderr)
-            for name in reversed(list(sides)) if trial % 2 else sides:
-                results[name].append(sides[name]())
-        return results
+    def __str__(self) -> str:
+        pace = f"open loop at {self.share:.0%}" if self.share else f"{self.connections} × {self.depth}"
+        return f"{self.operation}, {self.value_bytes:,} B, {self.keys:,} keys, {pace}"
+
+    def options(self, rate: float | None = None) -> list[str]:
+        pace = [f"--rate={math.ceil(rate)}"] if rate else ["--closed", f"--clients={self.connections * self.depth}"]
+        return [*pace, f"--connections={self.connections}", f"--mix={self.operation}=1"]
+
+    def records(self) -> list[str]:
+        return [f"--key-space={self.keys}", f"--value-size={self.value_bytes}"]
+
+
+# The base load, and one variation at a time. Large values come last, since they leave a server with work to do.
+CASES: dict[str, Callable[[Load], Load]] = {
+    "put": lambda base: base,
+    "get": lambda base: replace(base, operation="get"),
+    "open-50": lambda base: replace(base, share=0.5),
+    "open-90": lambda base: replace(base, share=0.9),
+    "many-keys": lambda base: replace(base, keys=MANY_KEYS),
+    "large": lambda base: replace(base, value_bytes=LARGE_BYTES),
+}
 
 
 @dataclass(frozen=True)
-class Row:
-    load: str
-    measure: str
-    our_name: str
-    ours: Sequence[float]
-    peer_name: str
-    peers: Sequence[float]
+class Sample:
+    """One run of a client."""
 
-    def cells(self) -> list[str]:
-        # Each ratio is of two trials of the same round.
-        ratios = [ours / peers if peers else math.nan for ours, peers in zip(self.ours, self.peers, strict=True)]
-        return [self.load, self.measure, self.our_name, spread(self.ours), self.peer_name, spread(self.peers), spread(ratios)]
+    cpu: float
+    operations: int
+    rate: float
+    # Only `loadgen` has these: its verdict, and in an open loop the p99 of its own start delay, in milliseconds.
+    verdict: str = ""
+    delay: float = math.nan
+
+    def microseconds(self, idle: Sequence[Self]) -> float:
+        """The CPU time of an operation, without the start and the end, which runs of few operations show."""
+        cpu, operations = self.cpu - statistics.median(run.cpu for run in idle), self.operations - idle[0].operations
+        return cpu / operations * 1e6 if cpu > 0 and operations > 0 else math.nan
+
+
+def in_turns[T](trials: int, sides: Mapping[str, Callable[[], T]]) -> dict[str, list[T]]:
+    """The results of each side. The order is A B, B A, …, so that a drift of the machine favours none."""
+    results: dict[str, list[T]] = {name: [] for name in sides}
+    for trial in range(trials):
+        for name in reversed(list(sides)) if trial % 2 else sides:
+            results[name].append(sides[name]())
+    return results
 
 
 def number(value: float) -> str:
@@ -54,7 +87,14 @@ def spread(values: Sequence[float]) -> str:
     return f"{number(statistics.median(values))} ({number(min(values))} to {number(max(values))})"
 
 
-def table(rows: Iterable[Row]) -> str:
-    head = ["load", "measure", "ours", "result", "peer", "result", "ours / peer"]
-    lines = [f"| {' | '.join(cells)} |" for cells in [head, *(row.cells() for row in rows)]]
-    return "\n".join([lines[0], "|---" * len(head) + "|", *lines[1:]])
+def compared(sides: Mapping[str, Sequence[float]]) -> list[str]:
+    """The cells for our side, which is the first, and for its peer, if there is one. Each ratio is of two trials of the same round."""
+    (_, ours), *others = sides.items()
+    if not others:
+        return [spread(ours)]
+    ((peer, peers),) = others
+    return [spread(ours), peer, spread(peers), spread([our / its if its else math.nan for our, its in zip(ours, peers, strict=True)])]
+
+
+def row(*cells: object) -> None:
+    print(f"| {' | '.join(map(str, [*cells, '', '', ''][:7]))} |", flush=True)
