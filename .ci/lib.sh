@@ -267,6 +267,20 @@ install_stores() {
     conda_tool 'valkey-server valkey-cli' valkey-server=9.1.0
 }
 
+# The same in their newest releases, but for ZooKeeper and MariaDB, which only Debian has. The current etcd stays out of `PATH`, since
+# Patroni's `dcs: etcd` needs an older one.
+install_newest_stores() {
+    install_stores
+    install_etcd
+    install_nats
+    conda_tool 'redis-server redis-cli' redis-server=8.8.0
+    conda_tool 'initdb psql pg_dumpall' postgresql=18.6
+    install_newer_patroni 5.0.0
+    mkdir -p "$scratch/newest"
+    ln -sf "$WHITEWATER_NEWER_PATRONI" "$scratch/newest/patroni"
+    PATH=$scratch/newest:$PATH
+}
+
 # The stores of `chaos/examples/stores`.
 install_examples() {
     packages etcd-server go-dqlite redis-server
@@ -410,11 +424,12 @@ install_nats() {
     PATH=$tools/nats-$version:$PATH
 }
 
-# A current Patroni as one file, which the tests copy to their hosts. It imports the libraries that Debian's Patroni has brought.
+# install_newer_patroni [VERSION]: as one file, which the tests copy to their hosts. It imports the libraries that Debian's has brought.
 install_newer_patroni() {
     packages patroni python3-etcd python3-venv
     python3 -m venv "$scratch/pip"
-    "$scratch/pip/bin/pip" install --quiet --disable-pip-version-check --no-deps --no-compile --target "$scratch/patroni" patroni==4.1.6
+    "$scratch/pip/bin/pip" install --quiet --disable-pip-version-check --no-deps --no-compile --target "$scratch/patroni" \
+        "patroni==${1:-4.1.6}"
     export WHITEWATER_NEWER_PATRONI=$scratch/patroni.pyz
     python3 -m zipapp "$scratch/patroni" --python /usr/bin/python3 --main patroni.__main__:main --output "$WHITEWATER_NEWER_PATRONI"
     # It runs as the user `postgres`.
@@ -423,8 +438,9 @@ install_newer_patroni() {
 
 # What `loadgen/benches/peers` compares with.
 install_peers() {
-    packages etcd-server nghttp2-client redis-server postgresql patroni python3-etcd
+    packages nghttp2-client wrk nginx-light redis-server postgresql zookeeperd mariadb-server galera-4 rsync
     install_etcd
+    install_nats
 }
 
 # Sets `packed` to the folder of the downloads, and `programs` to that of the programs in their archive. The downloads are those in
