@@ -466,20 +466,6 @@ nats/drill-step-down.tar.gz:
     skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, catches_up,
       elections_end]
 
-# A finding in 2.15.3, with default settings: one write to the stream finds no space on each server, and writes that were acknowledged at
-# that moment are gone after a restart. No server loses its power. Each logs `Critical write error`, and disables JetStream until it is
-# restarted. Afterwards all three lack the same keys, and the replicas differ. We know neither the cause nor a report. The record has the
-# scenario.
-nats/full-disks.tar.gz:
-  exit_code: 1
-  checks:
-    violation: [linearizable, lost_writes]
-    liveness: [converges]
-    pass: [index_order, linearizable_writes, monotonic_reads, integrity, no_crashes, faults_effective, traffic, recovers_within,
-      nodes_serve, catches_up, serves_again]
-    skipped: [one_leader_per_term, log_matching, leader_completeness, monotonic, applied_within_commit, same_state, elections_end]
-  anomalies: [[lost-writes, 3]]
-
 # A finding in 2.9.10: two swaps from one revision both succeed, without any fault.
 nats/lost-updates.tar.gz:
   exit_code: 1
@@ -1230,3 +1216,9 @@ zookeeper/stalled-sync.tar.gz:
 # * `No snapshot found, but there are log entries`: a power cut has left no complete snapshot. The first one is not synced, nor are those
 #   that `autopurge` keeps.
 # * `Committed proposal cached out of order`: a power cut has left a gap in the log.
+
+# nats-full-disks, whose record is `chaos/docs/nats-full-disks.tar.gz`.
+# A finding in 2.15.3, with default settings: one write to the stream finds no space on each server, and writes that were acknowledged at
+# that moment are gone after a restart. No server loses its power. Each logs `Critical write error`, and disables JetStream until it is
+# restarted. Afterwards all three lack the same keys, and the replicas differ. We know neither the cause nor a report. The record has the
+# scenario.

@@ -32,6 +32,8 @@ const BEFORE_FAULT: Duration = Duration::from_secs(3);
 const AFTER_FAULT: Duration = Duration::from_secs(10);
 /// A follower is down for this long, since no failover has to be awaited.
 const FOLLOWER_DOWN: Duration = Duration::from_secs(4);
+/// The leader is slow for this long, which gives enough operations for a p99.
+const LEADER_SLOW: Duration = Duration::from_secs(10);
 
 /// The steps of each round, and the targets that take turns at each.
 pub(super) struct Plan<'a> {
@@ -316,6 +318,10 @@ fn scenarios(options: &Options, on_note: OnNote<'_>) -> Result<(Vec<Step>, Optio
                 stand_in: "n2",
                 length: options.fault_length.min(FOLLOWER_DOWN),
                 ..of_leader("kill: {", "killed")
+            },
+            UsualFault {
+                length: options.fault_length.min(LEADER_SLOW),
+                ..of_leader("latency: { links: peers, delay: 100ms,", "slowed by 100ms")
             },
         ];
         // A single node has neither links nor followers.

@@ -152,7 +152,7 @@ pub(crate) const ENTRIES: &[Entry] = entries! {
     "valkey-failover-wait", LOST, Expected::Never;
     "nats-power-loss", LOST, Expected::Always;
     "nats-power-loss-synced", LOST, Expected::NeverWith("2.10.0..");
-    // "Findings" in the manual has the cause.
+    // The head of its scenario has the cause.
     "nats-slow-rollback", BEHIND, Expected::In(&["2.11.6..2.15.3"]);
     "zookeeper-old-reads", OLD, Expected::Always;
     "zookeeper-old-reads-quorum", OLD, Expected::Never;

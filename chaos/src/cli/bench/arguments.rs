@@ -48,7 +48,7 @@ pub(in crate::cli) struct BenchArgs {
     #[arg(long, value_name = "DURATION", default_value = "40s", value_parser = length)]
     fault_length: Duration,
 
-    /// A scenario to run instead of the three usual faults; may be repeated.
+    /// A scenario to run instead of the four usual faults; may be repeated.
     #[arg(long = "scenario", value_name = "SCENARIO", conflicts_with = "fault_length")]
     scenarios: Vec<PathBuf>,
 
