@@ -4,11 +4,14 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 use tonic::Request;
-use tonic::codegen::http::HeaderMap;
+use tonic::codegen::http::{HeaderMap, HeaderName};
 
 /// The node answers this long before the deadline, or a tenth of the timeout if that is less: at the deadline itself,
 /// clients cancel the call and report no reason.
 const MARGIN_MAX: Duration = Duration::from_millis(5);
+
+/// A name that is given as text would be parsed for every call.
+static TIMEOUT: HeaderName = HeaderName::from_static("grpc-timeout");
 
 /// The deadline of a call. It counts from the arrival of the headers, and is among the extensions of the request.
 #[derive(Debug, Clone, Copy)]
@@ -20,7 +23,7 @@ pub struct Deadline {
 impl Deadline {
     /// `None` without a valid `grpc-timeout`.
     pub(crate) fn from_now(headers: &HeaderMap) -> Option<Deadline> {
-        let timeout = parse(headers.get("grpc-timeout")?.to_str().ok()?)?;
+        let timeout = parse(headers.get(&TIMEOUT)?.to_str().ok()?)?;
         Deadline::after(Instant::now(), timeout)
     }
 

@@ -39,6 +39,7 @@ const ERROR_RESETS_MAX: usize = 1024;
 const CLIENT_RESETS_MAX: usize = BYTES_PER_POLL / 16;
 /// Limit of the headers of a request.
 const HEADER_BYTES_MAX: u32 = 16 << 10;
+static ENCODING: http::HeaderName = http::HeaderName::from_static("grpc-encoding");
 
 /// Serves a connection until it ends, if its handshake is done by `deadline`. After a change of `closed` it takes no new calls.
 pub(super) async fn serve<C>(service: Dispatch, connection: C, deadline: Instant, closed: watch::Receiver<()>)
@@ -157,7 +158,7 @@ impl<P: Clone + Send + Sync + 'static> Calls<P> {
         let deadline = Deadline::from_now(request.headers());
         let (mut head, mut rest) = request.into_parts();
         // tonic answers calls with an encoding, and reports the supported ones.
-        let plain = !head.headers.contains_key("grpc-encoding");
+        let plain = !head.headers.contains_key(&ENCODING);
         let mut first = None;
         if let Some(call) = Call::of(head.uri.path()).filter(|_| plain) {
             if let Poll::Ready(data) = poll_data(&mut rest, cx) {

@@ -91,7 +91,7 @@ impl Waiting {
 pub(super) struct UnaryCalls {
     service: Arc<KeyValueHandler>,
     backlog: Arc<Backlog>,
-    waiting: HashMap<u64, Waiting>,
+    waiting: HashMap<u64, Waiting, foldhash::fast::RandomState>,
     next_id: u64,
     /// Requests not yet submitted. They have the highest IDs.
     batch: Vec<ClientRequest>,
@@ -109,7 +109,7 @@ impl UnaryCalls {
         UnaryCalls {
             service,
             backlog,
-            waiting: HashMap::new(),
+            waiting: HashMap::default(),
             next_id: 0,
             batch: Vec::new(),
             results_in,
