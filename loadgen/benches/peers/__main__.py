@@ -1,6 +1,6 @@
 """Measures loadgen on each way into a store against the usual tool, and the reference store against etcd. Prints one Markdown table.
 
-`loadgen/docs/peers.md` says what is measured, and where the two sides differ.
+`chaos/docs/results.md` says what is measured, and where the two sides differ.
 """
 
 import argparse

@@ -17,13 +17,11 @@ MEASURES: dict[str, Callable[[Any, str], float]] = {
 
 
 def trial(programs: Programs, scheme: str, load: Load) -> Any:
-    """On a new cluster, whose nodes reach each other directly. With large values, it has to be long enough for a snapshot."""
+    """On a new cluster, which shares two cores with the client. With large values, it has to be long enough for a snapshot."""
     seconds = load.seconds * (4 if load.value_bytes >= LARGE_BYTES else 1.5)
     preload = ["--preload"] if load.operation == "get" else []
     times = [f"--warmup={seconds / 3:.3f}s", f"--duration={seconds:.3f}s"]
-    # `loadgen` takes the first of two cores, and leaves the other to the nodes.
-    target = [f"--target={scheme}://", "--dedicated-cores"]
-    return programs.loadgen([*target, *load.records(), *load.options(), *preload, *times], CORES[:2])[0]
+    return programs.loadgen([f"--target={scheme}://", *load.records(), *load.options(), *preload, *times], CORES[:2])[0]
 
 
 def measure(programs: Programs, trials: int, load: Load) -> None:

@@ -150,22 +150,17 @@ mod linux {
             if self.armed_for != Some(due) {
                 let (instant, monotonic) = self.same_moment;
                 let at = monotonic + due.saturating_duration_since(instant);
-                // Rearming discards an unread expiry. The reactor may still report it; the read below finds out.
+                // Rearming discards an unread expiry. The reactor may still report it, so the clock decides.
                 self.fd.get_ref().0.set(
                     Expiration::OneShot(TimeSpec::from_duration(at)),
                     TimerSetTimeFlags::TFD_TIMER_ABSTIME,
                 )?;
                 self.armed_for = Some(due);
             }
-            loop {
-                let mut ready = self.fd.readable().await?;
-                // On `WouldBlock`, `try_io` clears the stale readiness, and the loop waits again.
-                if let Ok(read) = ready.try_io(|fd| fd.get_ref().0.wait().map_err(io::Error::from)) {
-                    ready.clear_ready();
-                    self.armed_for = None;
-                    return read;
-                }
+            while Instant::now() < due {
+                self.fd.readable().await?.clear_ready();
             }
+            Ok(())
         }
     }
 

@@ -19,8 +19,10 @@ use crate::clock::RunClock;
 use crate::history::EventWatch;
 use crate::recorder::IntervalHistograms;
 
-/// Most batches in the queue: at ten a second, more than a minute and a half of a stalled disk.
-const QUEUED_BATCHES_MAX: usize = 1000;
+/// Most batches in the queue: a minute and a half of a stalled disk at 100,000 operations a second.
+const QUEUED_BATCHES_MAX: usize = 36_000;
+/// Most written batches that wait for their reuse.
+const SPARE_BATCHES_MAX: usize = 16;
 
 /// Most intervals whose latencies are kept separately in memory, at most about 200 MB with a few kinds of operations.
 /// In longer runs, neighbouring intervals are merged; `latency.hlog` still has each one.
@@ -92,8 +94,8 @@ enum Batch {
 #[derive(Debug)]
 pub(crate) struct Writer {
     batches: SyncSender<Batch>,
-    /// Returns written batches for reuse. A batch takes megabytes, and new ones would cost a page fault for every 20 events.
-    emptied: Receiver<Vec<Event>>,
+    /// Returns written batches for reuse. They are still full, because the thread that has allocated their texts frees them fastest.
+    written: Receiver<Vec<Event>>,
     done: oneshot::Receiver<io::Result<WriterResult>>,
 }
 
@@ -115,7 +117,7 @@ impl Writer {
         intervals: u64,
     ) -> io::Result<Writer> {
         let (batches, inbox) = sync_channel(QUEUED_BATCHES_MAX);
-        let (give_back, emptied) = sync_channel(1);
+        let (give_back, written) = sync_channel(SPARE_BATCHES_MAX);
         let (report, done) = oneshot::channel();
         let base_time = SystemTime::now() - Duration::from_nanos(clock.now());
         thread::Builder::new().name("loadgen-writer".into()).spawn(move || {
@@ -123,12 +125,14 @@ impl Writer {
             let latencies = KeptLatencies::new(base_time, headline, intervals);
             let _ = report.send(write_all(outputs, latencies, inbox, &give_back));
         })?;
-        Ok(Writer { batches, emptied, done })
+        Ok(Writer { batches, written, done })
     }
 
     /// A buffer for the next events, reused if possible.
     pub(crate) fn empty_batch(&self) -> Vec<Event> {
-        self.emptied.try_recv().unwrap_or_default()
+        let mut batch = self.written.try_recv().unwrap_or_default();
+        batch.clear();
+        batch
     }
 
     pub(crate) fn events(&self, events: Vec<Event>) -> Result<(), WriterError> {
@@ -191,24 +195,29 @@ fn write_all(
     let kept = &latencies.kept;
     let begin = |out| LogWriter::begin(out, kept.start, &kept.comments);
     let mut log = outputs.latency_log.take().map(begin).transpose()?;
-    for batch in inbox {
+    let mut next = None;
+    while let Some(batch) = next.take().or_else(|| inbox.recv().ok()) {
+        next = inbox.try_recv().ok();
+        // The histograms of an interval take milliseconds, for which the scheduler would let a load on the same core wait.
+        let give_way = || next.is_none().then(thread::yield_now);
         match batch {
             Batch::Events(mut events) => {
                 match &mut outputs.history {
-                    HistoryTarget::Discard => events.clear(),
+                    HistoryTarget::Discard => {}
                     HistoryTarget::Memory => history.append(&mut events),
-                    HistoryTarget::Stream(sink) => events.drain(..).try_for_each(|event| sink(&event))?,
+                    HistoryTarget::Stream(sink) => events.iter().try_for_each(sink)?,
                 }
-                // One spare batch is enough.
                 let _ = give_back.try_send(events);
             }
             Batch::Interval(interval) => {
                 if let Some(sink) = &mut outputs.intervals {
                     sink(&interval);
                 }
-                let packed = pack(&interval);
-                if let Some(log) = &mut log {
-                    packed.iter().try_for_each(|entry| log.entry(entry))?;
+                let mut packed = Vec::new();
+                for entry in pack(&interval) {
+                    give_way();
+                    log.as_mut().map(|log| log.entry(&entry)).transpose()?;
+                    packed.push(entry);
                 }
                 latencies.keep(*interval, packed);
             }
@@ -222,15 +231,15 @@ fn write_all(
 }
 
 /// The log entries of one interval: one for all successful operations, and one for each tag.
-fn pack(interval: &IntervalHistograms) -> Vec<Entry> {
+fn pack(interval: &IntervalHistograms) -> impl Iterator<Item = Entry> {
     let whole = |nanos: Nanos| i64::try_from(nanos).unwrap_or(i64::MAX);
     let (start, length) = (whole(interval.start), whole(interval.length));
     let headline = Entry::new(None, start, length, &interval.all);
     let tagged = interval
         .tagged
         .iter()
-        .map(|(tag, histogram)| Entry::new(Some(&tag.to_string()), start, length, histogram));
-    std::iter::once(headline).chain(tagged).collect()
+        .map(move |(tag, histogram)| Entry::new(Some(&tag.to_string()), start, length, histogram));
+    std::iter::once(headline).chain(tagged)
 }
 
 /// The compressed latencies of a run, in about [`INTERVALS_KEPT_MAX`] intervals at most.
@@ -272,7 +281,7 @@ impl KeptLatencies {
             }
         };
         if count == self.merged_count {
-            self.push(pack(&sum));
+            self.push(pack(&sum).collect());
         } else {
             self.open = Some((sum, count));
         }
@@ -321,7 +330,7 @@ mod tests {
                 _ => vec![Operation::Get, Operation::Put],
             };
             let interval = second(number, &operations);
-            let packed = pack(&interval);
+            let packed = pack(&interval).collect();
             latencies.keep(interval, packed);
         }
         latencies.finish()

@@ -89,12 +89,13 @@ impl HistoryLog {
 
     /// Removes and returns the events appended so far.
     pub fn take(&self) -> Vec<Event> {
-        self.exchange(Vec::new())
+        self.exchange(0, Vec::new)
     }
 
-    /// Like [`HistoryLog::take`]. Further events go into `empty`.
-    pub(crate) fn exchange(&self, empty: Vec<Event>) -> Vec<Event> {
-        std::mem::replace(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner).events, empty)
+    /// Like [`HistoryLog::take`], but returns nothing unless there are at least `count` events. Further events go into `empty`.
+    pub(crate) fn exchange(&self, count: usize, empty: impl FnOnce() -> Vec<Event>) -> Vec<Event> {
+        let events = &mut self.state.lock().unwrap_or_else(PoisonError::into_inner).events;
+        if events.len() < count { Vec::new() } else { std::mem::replace(events, empty()) }
     }
 }
 
@@ -145,14 +146,15 @@ pub struct EventTemplate {
 impl EventTemplate {
     /// The events of a call; `None` for a scan, which has no single key.
     pub fn of(process: u64, call: &Call, workload: &Workload) -> Option<EventTemplate> {
-        let name = |key: &str, value: &str| name_of(workload, key, value).0;
+        // The workload has just made a value that is written, so its checksum needs no test.
+        let name = |value: &str| value.split(':').next().unwrap_or(value).to_owned();
         let (function, key, value) = match call {
             Call::Get { key } => (Function::Read, key, Value::Absent),
             Call::Delete { key } => (Function::Delete, key, Value::Absent),
-            Call::Put { key, value } => (Function::Write, key, Value::One(name(key, value))),
+            Call::Put { key, value } => (Function::Write, key, Value::One(name(value))),
             Call::Cas { key, expected, value } => {
-                let expected = expected.as_ref().map(|expected| name(key, expected));
-                (Function::Cas, key, Value::Pair(expected, Some(name(key, value))))
+                let expected = expected.as_ref().map(|expected| name_of(workload, key, expected).0);
+                (Function::Cas, key, Value::Pair(expected, Some(name(value))))
             }
             Call::Scan { .. } => return None,
         };

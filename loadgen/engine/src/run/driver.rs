@@ -30,8 +30,11 @@ use crate::recorder::{IntervalHistograms, Recorder};
 use crate::workload::Workload;
 use crate::writer::{HistoryTarget, Outputs, Writer, WriterError};
 
-/// How often the history is written and progress is reported.
+/// How often progress is reported, and the history is written at least.
 const TICK: Duration = Duration::from_millis(100);
+/// The history is written as soon as it has this many events. They are then still in the processor's cache, and the writer is done so
+/// soon that it delays no operation if both threads share a core.
+const BATCH_EVENTS: usize = 512;
 /// Most backlog samples kept.
 const BACKLOG_SAMPLES_MAX: usize = 500;
 /// Most intervals that may wait for the writer thread; each takes tens of kilobytes.
@@ -233,6 +236,7 @@ impl Driver {
             self.resend_due();
             let more = self.start_due();
             self.end_if_counted();
+            self.write_history(BATCH_EVENTS)?;
             if self.is_over() {
                 return Ok(());
             }
@@ -468,12 +472,17 @@ impl Driver {
         }
     }
 
+    /// Hands the events to the writer, if there are at least `count`.
+    fn write_history(&self, count: usize) -> Result<(), WriterError> {
+        self.writer.events(self.history.exchange(count, || self.writer.empty_batch()))
+    }
+
     fn flush(&mut self) -> Result<(), WriterError> {
         self.sample_backlog();
         if let Some(grouped) = &mut self.grouped {
             grouped.follow_leader();
         }
-        self.writer.events(self.history.exchange(self.writer.empty_batch()))?;
+        self.write_history(1)?;
         let closed = self.recorder.close_intervals(self.noticed_until);
         self.unwritten.extend(closed);
         // One slow operation can hold back many intervals, which then complete all at once.

@@ -71,11 +71,9 @@ impl ValueFormat {
     #[inline]
     fn pad(&self, padding: &mut [u8], mut seed: u64) {
         let (words, rest) = padding.as_chunks_mut();
-        for word in words {
-            *word = letters(mix_bits(seed));
-            seed = seed.wrapping_add(1);
-        }
-        rest.copy_from_slice(&letters(mix_bits(seed))[..rest.len()]);
+        words.fill_with(|| next_bytes(&mut seed));
+        rest.copy_from_slice(&next_bytes(&mut seed)[..rest.len()]);
+        padding.iter_mut().for_each(|byte| *byte = letter(*byte));
         if self.entropy < 1.0 {
             // Rounded from the start of the padding, so that the total is exact.
             let random_before = |at: usize| (at as f64 * self.entropy) as usize;
@@ -87,15 +85,21 @@ impl ValueFormat {
     }
 }
 
-/// Eight characters of `-0-9A-Z_a-z`, each from the low six bits of a byte, because values are text. All are computed at once, which is
-/// several times as fast as a table.
+/// The generator wyrand, which takes one multiplication for eight bytes. With large values, it is most of the work of a load.
 #[inline]
-fn letters(word: u64) -> [u8; 8] {
-    const EACH: u64 = u64::from_le_bytes([1; 8]);
-    let ranks = word & (63 * EACH);
-    // One in each byte that has at least this rank. The factors below are the gaps in ASCII before these ranks.
-    let from = |rank: u64| ((ranks + (128 - rank) * EACH) >> 7) & EACH;
-    (ranks + b'-' as u64 * EACH + 2 * from(1) + 7 * from(11) + 4 * from(37) + from(38)).to_le_bytes()
+fn next_bytes(state: &mut u64) -> [u8; 8] {
+    *state = state.wrapping_add(0xa076_1d64_78bd_642f);
+    let product = u128::from(*state) * u128::from(*state ^ 0xe703_7ed1_a0b4_28db);
+    ((product >> 64) as u64 ^ product as u64).to_le_bytes()
+}
+
+/// One of `-0-9A-Z_a-z` from the low six bits of a byte, because values are text. Without a table, the compiler computes many at once.
+#[inline]
+fn letter(byte: u8) -> u8 {
+    let rank = byte & 63;
+    // The gaps in ASCII before these ranks.
+    let gap = |from: u8, width: u8| if rank >= from { width } else { 0 };
+    b'-' + rank + gap(1, 2) + gap(11, 7) + gap(37, 4) + gap(38, 1)
 }
 
 /// Formats a number in decimal, at the end of `digits`.
@@ -234,9 +238,7 @@ mod tests {
 
     #[test]
     fn each_six_bits_have_a_letter_of_their_own() {
-        let words =
-            (0..8_u8).map(|word| u64::from_le_bytes(std::array::from_fn(|at| 0xc0 | (8 * word + at as u8))));
-        let all = Vec::from_iter(words.flat_map(letters));
+        let all = Vec::from_iter((0xc0..=0xff).map(letter));
         assert_eq!(all, b"-0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ_abcdefghijklmnopqrstuvwxyz");
     }
 

@@ -35,7 +35,7 @@ const STREAM_LAST: u32 = 0x7fff_fffd;
 const MESSAGE_MAX: usize = 256 << 20;
 /// Most pending acknowledgements. A server that causes more without reading any is disconnected.
 const PENDING_ACKS_MAX: usize = 10_000;
-/// Written bytes after which the front of the buffer is freed.
+/// Written bytes after which the front of the buffer is freed, unless that would move more bytes than it frees.
 const WRITTEN_BYTES_KEPT_MAX: usize = 1 << 20;
 
 /// Receives the results of calls.
@@ -228,7 +228,7 @@ impl<R> Core<R> {
             self.written_before += self.written as u64;
             self.out.clear();
             self.written = 0;
-        } else if self.written >= WRITTEN_BYTES_KEPT_MAX {
+        } else if self.written >= WRITTEN_BYTES_KEPT_MAX.max(self.out.len() - self.written) {
             self.written_before += self.written as u64;
             self.out.drain(..self.written);
             self.written = 0;
