@@ -158,15 +158,6 @@ contains() { grep --quiet --text --fixed-strings -- "$2" "$1" || { echo "error: 
 # lacks FILE TEXT
 lacks() { exits_with 1 grep --quiet --text --fixed-strings -- "$2" "$1"; }
 
-# Polls until a command succeeds, for at most a minute.
-eventually() {
-    local deadline=$((SECONDS + 60))
-    until "$@"; do
-        [ $SECONDS -lt $deadline ] || fail "timed out waiting for: $*"
-        sleep 0.2
-    done
-}
-
 # Runs a command of `cargo test`, and fails if it selects no test, as it would after a test was renamed. The tests that fail are named
 # again before the summary, with their first messages, since a CI service may show only the end of the output.
 some_tests() {

@@ -1216,9 +1216,9 @@ zookeeper/stalled-sync.tar.gz:
 # * `No snapshot found, but there are log entries`: a power cut has left no complete snapshot. The first one is not synced, nor are those
 #   that `autopurge` keeps.
 # * `Committed proposal cached out of order`: a power cut has left a gap in the log.
-
-# nats-full-disks, whose record is `chaos/docs/nats-full-disks.tar.gz`.
-# A finding in 2.15.3, with default settings: one write to the stream finds no space on each server, and writes that were acknowledged at
+#
+# `nats-full-disks`, whose record is `chaos/docs/nats-full-disks.tar.gz`.
+# In 2.15.3 with default settings, one write to the stream finds no space on each server, and writes that were acknowledged at
 # that moment are gone after a restart. No server loses its power. Each logs `Critical write error`, and disables JetStream until it is
 # restarted. Afterwards all three lack the same keys, and the replicas differ. We know neither the cause nor a report. The record has the
 # scenario.
