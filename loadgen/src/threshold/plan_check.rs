@@ -43,10 +43,17 @@ impl PlanCheck {
     }
 
     fn missing_operation(&self, threshold: &Threshold) -> Option<String> {
-        let operation = threshold.selector.operation?;
-        (!threshold.allow_empty && !self.mix.has(operation)).then(|| {
-            let all: Vec<&str> = self.mix.weights().keys().map(|operation| operation.as_str()).collect();
-            format!("the mix has no {operation}, only {}", all.join(", "))
+        let (selector, operations) = (&threshold.selector, self.mix.weights().keys());
+        let (needed, has_it) = match selector.operation {
+            Some(operation) => (operation.as_str(), self.mix.has(operation)),
+            None if selector.metric == Metric::Unavailable => {
+                ("write", operations.clone().any(|one| one.is_write()))
+            }
+            None => return None,
+        };
+        (!threshold.allow_empty && !has_it).then(|| {
+            let all: Vec<&str> = operations.map(|operation| operation.as_str()).collect();
+            format!("the mix has no {needed}, only {}", all.join(", "))
         })
     }
 
@@ -146,6 +153,20 @@ mod tests {
             planned: open_loop.then_some(2000.0),
         };
         plan_check.rejection_reason(&text.parse().unwrap())
+    }
+
+    #[test]
+    fn a_load_without_writes_cannot_be_unavailable() {
+        let mix = Mix::new([(Operation::Get, 1)]).unwrap();
+        let plan = PlanCheck {
+            open_loop: true,
+            phases: Vec::new(),
+            interval: Duration::from_secs(1),
+            mix,
+            planned: None,
+        };
+        let reason = plan.rejection_reason(&"unavailable:longest<3s".parse().unwrap()).unwrap();
+        assert!(reason.ends_with("the mix has no write, only get"), "{reason}");
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //!
 //! A repetition is alone, so all other jobs would idle while it waited for a shrinking. So neither begins while the other goes on.
 //!
-//! All finds together get a third of the hunt's time for shrinking, and each at most half of what is left, so that later finds get some
+//! All finds together get the time of `--shrink-for`, and each at most half of what is left, so that later finds get some
 //! too. The last one may use all of it. As long as no find accuses the store, a repetition may decide the verdict, so finds from a fast
 //! clock wait for it. Once one does, shrinking comes first.
 //!

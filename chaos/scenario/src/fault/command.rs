@@ -4,6 +4,7 @@
 //!
 //! A command is cut short at its `timeout`, at an interrupt, and if `chaos` is killed. What it leaves running when it ends is spared, so
 //! a `heal` may start a server. Its arguments and its output may hold secrets, so outputs, records and packed runs name only its program.
+//! Only the files that repeat and heal a run, `scenario.yaml` and `leftovers.json` in its folder, have the arguments.
 
 use std::time::Duration;
 

@@ -45,6 +45,7 @@ pub(in crate::cli) struct BenchArgs {
     ycsb: Option<PathBuf>,
 
     /// How long the leader is down or cut off. It has to exceed the failover time of each store: Sentinel and Patroni wait for 30 s.
+    /// No other fault lasts longer.
     #[arg(long, value_name = "DURATION", default_value = "40s", value_parser = length)]
     fault_length: Duration,
 

@@ -37,7 +37,7 @@ const TICK: Duration = Duration::from_millis(100);
 const BATCH_EVENTS: usize = 512;
 /// Most backlog samples kept.
 const BACKLOG_SAMPLES_MAX: usize = 500;
-/// Most intervals that may wait for the writer thread; each takes tens of kilobytes.
+/// Most intervals that may wait for room in the writer's queue; each takes tens of kilobytes.
 const UNWRITTEN_INTERVALS_MAX: usize = 10_000;
 /// Most operations started before results are collected again.
 const STARTS_PER_ROUND_MAX: usize = 1024;

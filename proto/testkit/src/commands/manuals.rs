@@ -16,6 +16,8 @@ pub(super) fn commands_of(program: &str, folder: &Path) -> io::Result<Vec<Vec<St
     for directory in [".github", "chaos/docs"] {
         read_pages(&root.join(directory), &mut pages)?;
     }
+    // Two pages may have a file of the same name.
+    pages.sort();
     let mut commands = Vec::new();
     for block in pages.iter().flat_map(|page| Block::all_of(page)) {
         block.save_if_named(folder)?;

@@ -120,7 +120,9 @@ impl Check<'_> {
     /// then have to be in the test's directory.
     fn manuals(&self) -> io::Result<()> {
         let name = Path::new(self.commands.program).file_name().unwrap_or_default();
-        for words in manuals::commands_of(&name.to_string_lossy(), self.commands.folder)? {
+        let commands = manuals::commands_of(&name.to_string_lossy(), self.commands.folder)?;
+        assert!(!commands.is_empty(), "no manual shows a command of {name:?}");
+        for words in commands {
             let mut command = Command::new(self.commands.program);
             command.args(&words).arg("--help");
             let output = command.current_dir(self.commands.folder).output()?;

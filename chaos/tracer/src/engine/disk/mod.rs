@@ -453,7 +453,9 @@ impl Disk {
 
     /// Handles the exit of any call, and lets its thread go on in its turn.
     pub(super) fn exit(&mut self, thread: Thread) {
-        let result = thread.call().map(|ended| ended.result());
+        // Most exits are those of waits, whose registers need not be read again.
+        let is_on_file = self.running.contains_key(&thread);
+        let result = is_on_file.then(|| thread.call()).flatten().map(|ended| ended.result());
         let Some(Running { call, what, kind, since }) =
             self.finish(thread, result.is_some_and(|result| result < 0))
         else {
