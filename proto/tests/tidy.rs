@@ -102,7 +102,7 @@ fn every_command_in_the_manuals_is_run_by_a_tier() {
             }
         }
     }
-    assert!(count > 0, "no command was found");
+    assert!(count > 10, "only {count} commands found");
 }
 
 /// A step that is defined and not listed would never run, and one that is not documented would not be found.
