@@ -33,7 +33,7 @@ jobs:
           - { runner: ubuntu-24.04, architecture: amd64 }
           - { runner: ubuntu-24.04-arm, architecture: arm64 }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 30
+    timeout-minutes: 75
     container:
       image: rust:1.100-bookworm
       # `.ci/try` starts containers.
@@ -49,7 +49,7 @@ jobs:
   checks:
     needs: build
     uses: ./.github/workflows/steps.yml
-    with: { script: .ci/release, minutes: 30 }
+    with: { script: .ci/release, minutes: 75 }
 
   # The action with the new archive, directly on a runner, as a store's repository uses it.
   action:
