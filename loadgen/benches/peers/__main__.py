@@ -35,7 +35,7 @@ def arguments() -> argparse.Namespace:
     add("--connections", type=int, metavar="N", help="[that of the part]")
     add("--depth", type=int, metavar="N", help="requests in flight on each connection, in the parts that pipeline [that of the part]")
     add("--trials", type=int, default=3, metavar="N", help="of each side [%(default)s]")
-    add("--seconds", type=float, default=0.8, metavar="S", help="length of a trial [%(default)s]")
+    add("--seconds", type=float, default=1, metavar="S", help="length of a trial [%(default)s]")
     add("--programs", type=Path, default=ROOT / "target/release", metavar="DIR",
         help="with loadgen and server, and for galera and zookeeper with chaos [target/release]")
     add("--etcd", type=Path, default=ROOT / "target/tools/etcd", metavar="DIR", help="with a current etcd [target/tools/etcd]")
