@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use record::{NodeSample, Role};
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
 use super::{PATRONI, guarantees};
 use crate::store::http::Http;
 use crate::store::{Answer, Introduction, Observer, StartedCluster};
 
-/// Whether one server leads, and all others follow it; in synchronous mode, a commit must wait for one of them.
+/// Whether one server leads, and all others follow it; in synchronous mode, one of them must be able to succeed it.
 pub(super) async fn is_settled(cluster: StartedCluster<'_>, limit: Duration) -> Option<()> {
     let (plan, is_synchronous) = (cluster.plan, guarantees::is_synchronous(cluster.settings));
     let mut leader = None;
@@ -21,16 +22,26 @@ pub(super) async fn is_settled(cluster: StartedCluster<'_>, limit: Duration) -> 
             return None;
         }
         if status.leads() {
-            leader = Some(status);
+            leader = Some((address, status));
         }
     }
-    let followers = leader?.replication;
-    let streaming = followers.iter().filter(|follower| follower.state == "streaming");
-    let has_synchronous =
-        followers.iter().any(|follower| matches!(follower.sync_state.as_str(), "sync" | "quorum"));
-    let is_complete = streaming.count() == plan.seats.len() - 1;
+    let (address, leader) = leader?;
+    let streaming = leader.replication.iter().filter(|follower| follower.state == "streaming").count();
+    if streaming != plan.seats.len() - 1 {
+        return None;
+    }
     // A single node has nobody to wait for.
-    (is_complete && (!is_synchronous || has_synchronous || followers.is_empty())).then_some(())
+    if !is_synchronous || streaming == 0 {
+        return Some(());
+    }
+    let roster: Roster = timeout(limit, page(&address, "/cluster")).await.ok()??;
+    roster.has_successor().then_some(())
+}
+
+/// Patroni closes the connection after each answer.
+async fn page<T: DeserializeOwned>(address: &str, path: &str) -> Option<T> {
+    let page = Http::open(address).await.ok()?.get(path, 0).await.ok()?;
+    serde_json::from_slice(&page).ok()
 }
 
 /// The name of the member whose Patroni has this address. Releases before 3.1 do not report it.
@@ -85,14 +96,29 @@ struct Position {
 #[serde(default)]
 struct Follower {
     state: String,
-    sync_state: String,
+}
+
+/// The relevant part of `/cluster`: the members as Patroni has recorded them in its configuration store.
+#[derive(Debug, Deserialize)]
+struct Roster {
+    members: Vec<Recorded>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Recorded {
+    role: String,
+}
+
+impl Roster {
+    /// Only a standby that is recorded as synchronous may be promoted. PostgreSQL calls it so up to one `loop_wait` earlier.
+    fn has_successor(&self) -> bool {
+        self.members.iter().any(|member| matches!(member.role.as_str(), "sync_standby" | "quorum_standby"))
+    }
 }
 
 impl Status {
-    /// Patroni closes the connection after each answer.
     async fn of(address: &str) -> Option<Status> {
-        let page = Http::open(address).await.ok()?.get("/patroni", 0).await.ok()?;
-        serde_json::from_slice(&page).ok()
+        page(address, "/patroni").await
     }
 
     fn leads(&self) -> bool {
@@ -119,6 +145,14 @@ mod tests {
         let status: Status = serde_json::from_str(answer).unwrap();
         let sample = status.to_sample();
         (sample.role, sample.term, sample.applied, sample.digest)
+    }
+
+    #[test]
+    fn a_successor_is_a_standby_that_is_recorded_as_synchronous() {
+        for (role, expected) in [("replica", false), ("sync_standby", true), ("quorum_standby", true)] {
+            let roster = serde_json::json!({"members": [{"name": "n1", "role": "leader"}, {"name": "n2", "role": role}]});
+            assert_eq!(Roster::deserialize(roster).unwrap().has_successor(), expected, "{role}");
+        }
     }
 
     #[test]
