@@ -42,13 +42,13 @@ impl Dialect for Galera {
         format!(
             "INSERT INTO {} VALUES ({}, {}) ON DUPLICATE KEY UPDATE v = CONCAT(v, VALUES(v))",
             self.lists(),
-            statement::hex(key),
-            statement::hex(text)
+            statement::literal(key),
+            statement::literal(text)
         )
     }
 
     fn delete(&self, keys: &[String]) -> String {
-        let keys = Vec::from_iter(keys.iter().map(|key| statement::hex(key)));
+        let keys = Vec::from_iter(keys.iter().map(|key| statement::literal(key).to_string()));
         format!("DELETE FROM {} WHERE k IN ({})", self.lists(), keys.join(", "))
     }
 

@@ -1,9 +1,11 @@
-//! The SQL for each operation. Keys and values are written as hexadecimal numbers, so no content can end a text early.
+//! The SQL for each operation. Keys and values go through [`literal`], so no content can end a text early.
 //!
 //! Only MariaDB executes a comment that begins with `M!`, and only MySQL one that begins with `!50700`.
 
+use std::fmt;
+
 use crate::call::Call;
-use crate::target::sql::Step;
+use crate::target::sql::{self, Step};
 use crate::wire::Request;
 
 /// The node's address, its version, its name in Galera, and whether it is a primary; no row before the node has joined its cluster. A server
@@ -63,14 +65,14 @@ pub(super) fn sql(step: Step, request: &Request, database: &str, has_wsrep: bool
     match (step, call) {
         (Step::Operation, Call::Put { key, value }) => format!(
             "INSERT INTO {table} VALUES ({}, {}) ON DUPLICATE KEY UPDATE v = VALUES(v)",
-            hex(key),
-            hex(value)
+            literal(key),
+            literal(value)
         ),
         (Step::Operation, Call::Cas { key, expected, value }) => match expected {
-            None => format!("INSERT INTO {table} VALUES ({}, {})", hex(key), hex(value)),
-            Some(expected) => format!("{} AND v = {}", overwrite(&table, key, value), hex(expected)),
+            None => format!("INSERT INTO {table} VALUES ({}, {})", literal(key), literal(value)),
+            Some(expected) => format!("{} AND v = {}", overwrite(&table, key, value), literal(expected)),
         },
-        (Step::Operation, Call::Delete { key }) => format!("DELETE FROM {table} WHERE k = {}", hex(key)),
+        (Step::Operation, Call::Delete { key }) => format!("DELETE FROM {table} WHERE k = {}", literal(key)),
         // Scans are refused before the run.
         (
             _,
@@ -105,12 +107,12 @@ pub(super) fn table(database: &str) -> String {
 
 /// Returns one row, with `NULL` if the key is absent.
 pub(super) fn read(table: &str, key: &str) -> String {
-    format!("SELECT (SELECT v FROM {table} WHERE k = {})", hex(key))
+    format!("SELECT (SELECT v FROM {table} WHERE k = {})", literal(key))
 }
 
 /// Replaces whatever value the key has.
 pub(super) fn overwrite(table: &str, key: &str, value: &str) -> String {
-    format!("UPDATE {table} SET v = {} WHERE k = {}", hex(value), hex(key))
+    format!("UPDATE {table} SET v = {} WHERE k = {}", literal(value), literal(key))
 }
 
 pub(super) fn quoted(name: &str) -> String {
@@ -123,13 +125,26 @@ pub(super) fn create(table: &str) -> String {
     )
 }
 
-pub(super) fn hex(text: &str) -> String {
-    format!("x'{}'", crate::target::sql::hex(text))
+/// A binary string. Text that would need an escape, or depend on the character set of the connection, is written in hexadecimal.
+pub(super) fn literal(text: &str) -> impl fmt::Display {
+    // Without an early exit, the compiler tests many bytes at once.
+    let is_plain = text
+        .bytes()
+        .fold(true, |all, byte| all & matches!(byte, b' '..=b'~') & (byte != b'\'') & (byte != b'\\'));
+    fmt::from_fn(
+        move |f| if is_plain { write!(f, "_binary'{text}'") } else { write!(f, "x'{}'", sql::hex(text)) },
+    )
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_printable_ascii_without_escapes_is_sent_as_it_is() {
+        let written = ["", "k:1 \"-_%", "a\n", "a\0", "a'", "\u{7f}"].map(|text| literal(text).to_string());
+        assert_eq!(written, ["_binary''", "_binary'k:1 \"-_%'", "x'610a'", "x'6100'", "x'6127'", "x'7f'"]);
+    }
 
     #[test]
     fn no_content_ends_a_text_early() {
