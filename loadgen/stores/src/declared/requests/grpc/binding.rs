@@ -8,7 +8,7 @@ use percent_encoding::{CONTROLS, utf8_percent_encode};
 use protox::prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 use serde_json::Value;
 use storefile::StoreFile;
-use storefile::model::{Exchange, Extraction, Operation, Rule};
+use storefile::model::{Exchange, Extraction, Operation, Purpose, Rule};
 
 use super::super::request::{Place, fill};
 use super::Values;
@@ -50,6 +50,7 @@ impl Binding {
     /// `values` has the settings, for metadata and fields.
     pub(super) fn new(
         file: &StoreFile,
+        purpose: Purpose,
         first: &'static Exchange,
         types: &Types,
         values: Values<'_>,
@@ -65,7 +66,7 @@ impl Binding {
                 None => Vec::new(),
             };
             for rule in &exchange.answers {
-                check_rule(rule, &output).map_err(cited(file, rule.location()))?;
+                check_rule(rule, Some(purpose), &output).map_err(cited(file, rule.location()))?;
             }
             let path = format!("/{}/{}", method.parent_service().full_name(), method.name());
             let metadata = metadata(file, Some(exchange), values).map_err(cited(file, place))?;
@@ -232,15 +233,17 @@ pub(super) fn check_shared_rules(file: &StoreFile, types: &Types) -> Result<(), 
         .flat_map(|first| first.chain());
     let outputs = Vec::from_iter(calls.filter_map(|call| Some(types.method(call).ok()?.output())));
     for rule in &grpc.answers {
-        let checked =
-            outputs.iter().map(|output| check_rule(rule, output)).reduce(|first, other| other.or(first));
+        let checked = outputs
+            .iter()
+            .map(|output| check_rule(rule, None, output))
+            .reduce(|first, other| other.or(first));
         checked.unwrap_or(Ok(())).map_err(cited(file, rule.location()))?;
     }
     Ok(())
 }
 
-/// Checks the fields that a rule takes from an answer, and the constant with which it compares one.
-fn check_rule(rule: &Rule, output: &MessageDescriptor) -> Result<(), String> {
+/// Checks the fields that a rule takes from an answer, and the constant with which it compares one. A shared rule has no `owner`.
+fn check_rule(rule: &Rule, owner: Option<Purpose>, output: &MessageDescriptor) -> Result<(), String> {
     if rule.status.as_ref().is_some_and(|codes| !codes.0.contains(&0)) {
         return Ok(());
     }
@@ -248,6 +251,9 @@ fn check_rule(rule: &Rule, output: &MessageDescriptor) -> Result<(), String> {
         kind_at(part, output)?;
     }
     let compared = rule.value.as_ref().filter(|value| value.pattern.is_none() && value.decode.is_none());
+    if let Some(tested) = compared.filter(|_| rule.equals.is_none() && rule.tests_value(owner)) {
+        check_may_be_unset(tested, output)?;
+    }
     let expected = rule.equals.as_ref().and_then(|text| fill(text, Place::Text, &|_| None).ok());
     let (Some(compared), Some(expected)) = (compared, expected) else { return Ok(()) };
     let (owner, known): (String, Vec<String>) = match kind_at(compared, output)? {
@@ -264,18 +270,33 @@ fn check_rule(rule: &Rule, output: &MessageDescriptor) -> Result<(), String> {
     }
 }
 
+/// Refuses the test for a field that is in every answer: its rule would match them all.
+fn check_may_be_unset(tested: &Extraction, output: &MessageDescriptor) -> Result<(), String> {
+    let name = pointer_of(tested).and_then(|pointer| pointer.strip_prefix('/'));
+    match name.and_then(|name| field_named(output, name)) {
+        Some(field) if !field.supports_presence() => Err(format!(
+            "{} has a value even if it is unset, so this rule would match every answer; add `equals` or `match`, or test an element of a list",
+            field.full_name()
+        )),
+        _ => Ok(()),
+    }
+}
+
+/// The pointer of an extraction that takes a part of the message.
+fn pointer_of(part: &Extraction) -> Option<&str> {
+    part.json
+        .as_ref()
+        .filter(|_| part.header.is_none() && part.text.is_none())
+        .map(|pointer| pointer.as_str())
+}
+
 /// The type at the pointer of an extraction, if that is a single value of the message.
 fn kind_at(part: &Extraction, output: &MessageDescriptor) -> Result<Option<Kind>, String> {
-    let Some(pointer) = part.json.as_ref().filter(|_| part.header.is_none() && part.text.is_none()) else {
-        return Ok(None);
-    };
+    let Some(pointer) = pointer_of(part) else { return Ok(None) };
     let (mut kind, mut steps) = (Kind::Message(output.clone()), pointer.split('/').skip(1));
     while let Some(step) = steps.next() {
         let Kind::Message(of) = &kind else {
-            return Err(format!(
-                "`{}` goes on with `{step}` after a {kind:?}, which has no fields",
-                **pointer
-            ));
+            return Err(format!("`{pointer}` goes on with `{step}` after a {kind:?}, which has no fields"));
         };
         let field = field(of, step)?;
         kind = field.kind();

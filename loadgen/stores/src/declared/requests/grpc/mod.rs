@@ -105,7 +105,7 @@ impl Shared {
             let exchanges = Vec::from_iter(calls.iter().map(|(_, exchange)| *exchange));
             let Some(types) = self.types_at(port, &exchanges, &values).await? else { continue };
             for (purpose, exchange) in calls {
-                let binding = Binding::new(file, exchange, &types, &values)?;
+                let binding = Binding::new(file, purpose, exchange, &types, &values)?;
                 if purpose != Purpose::Start {
                     self.binding(purpose).get_or_init(|| binding);
                 }
@@ -254,7 +254,7 @@ async fn bind(
     limit: Duration,
 ) -> Result<Binding, TypesError> {
     let types = Types::of(file, &[conversation.exchange], wire, values, limit).await?;
-    Binding::new(file, conversation.exchange, &types, values).map_err(TypesError::File)
+    Binding::new(file, conversation.purpose, conversation.exchange, &types, values).map_err(TypesError::File)
 }
 
 /// [`send`](super::send()) for gRPC.
@@ -327,8 +327,8 @@ pub(crate) fn check_files(file: &'static StoreFile, settings: &Settings) -> Resu
         return Ok(());
     }
     let (types, placeholders) = (Types::of_store(file)?, Placeholders::without_nodes(file, settings));
-    for (_, exchange) in all_calls(file) {
-        Binding::new(file, exchange, &types, &|name| placeholders.value(0, name))?;
+    for (purpose, exchange) in all_calls(file) {
+        Binding::new(file, purpose, exchange, &types, &|name| placeholders.value(0, name))?;
     }
     binding::check_shared_rules(file, &types)
 }

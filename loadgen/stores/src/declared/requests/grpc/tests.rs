@@ -336,6 +336,9 @@ async fn a_wrong_name_is_refused_before_the_load_with_those_that_exist() {
         ("'{with.level}' }\n      ans", "'{key}' }\n      ans", "keys and values are text"),
         ("level: STRONG }", "level: HIGH }", "has no value `HIGH`; it has WEAK, STRONG"),
         ("/found", "/exists", "it has code, found, value, leader_hint, version"),
+        ("/found }, equals: 'false'", "/found }", "kv.Reply.found has a value even if it is unset"),
+        ("/code }, equals: NOT_LEADER", "/code }", "would match every answer"),
+        ("{ status: OK, is: ok }", "{ value: { json: /found }, is: ok }", "would match every answer"),
         ("'false'", "'no'", "it has true, false"),
         ("equals: NOT_LEADER", "equals: NotLeader", "it has OK, NOT_LEADER, TIMEOUT"),
         ("/leaderHint", "/leader", "no field `leader`"),
@@ -384,7 +387,8 @@ fn every_type_is_written_and_read_as_protobuf_has_it() {
     let file = project
         .file(&format!("{FILE}chores: {{ a: {{ grpc: {{ request: kv.Other/Echo, json: {json} }} }} }}"));
     let exchange = file.chores["a"].grpc.as_ref().unwrap();
-    let binding = Binding::new(file, exchange, &project.types(), &|_| Some(String::new())).unwrap();
+    let binding =
+        Binding::new(file, Purpose::Start, exchange, &project.types(), &|_| Some(String::new())).unwrap();
     let (bound, expected) = (binding.of(exchange), project.message("kv.All", text).encode_to_vec());
     let written =
         DynamicMessage::decode(bound.output.descriptor.clone(), &*bound.encode(&|_| None).unwrap()).unwrap();
@@ -433,10 +437,11 @@ fn drafted(project: &Project, fields: &str) -> &'static StoreFile {
 /// What the rules of a file make of this answer to a read, in the text format. `None` if the outcome is unknown.
 fn read_as(file: &'static StoreFile, answer: &str) -> Option<Executed> {
     let exchange = &file.client.grpc.as_ref().unwrap().read.value;
-    let binding = Binding::new(file, exchange, &Types::of_store(file).unwrap(), &|_| None).unwrap();
+    let purpose = Purpose::Operation(Operation::Read);
+    let binding = Binding::new(file, purpose, exchange, &Types::of_store(file).unwrap(), &|_| None).unwrap();
     let output = Arc::clone(&binding.of(exchange).output);
     let body = DynamicMessage::parse_text_format(output.descriptor.clone(), answer).unwrap().encode_to_vec();
-    let mut conversation = Conversation::new(file, Purpose::Operation(Operation::Read), exchange);
+    let mut conversation = Conversation::new(file, purpose, exchange);
     match conversation.interpret(&Response::of_message(output, body), &|_| None).unwrap().result {
         Ok(Answered::Executed(executed)) => Some(executed),
         _ => None,
