@@ -62,7 +62,11 @@ impl SideBySide {
             ([_], _) => runs,
             (columns, _) => format!("{runs} in {}", format::count(columns.len(), "column")),
         };
-        if self.columns.iter().any(|column| !column.failures.is_empty()) {
+        let has_gap = |(column, speed): (&runs::Column, &runs::Speed<'_>)| {
+            let has_load = column.runs.iter().any(|run| run.scenario().is_none());
+            !column.failures.is_empty() || (has_load && speed.peak.is_none())
+        };
+        if self.columns.iter().zip(&figures.speeds).any(has_gap) {
             return Headline::new(
                 Tone::Warning,
                 "Incomplete",

@@ -313,7 +313,7 @@ impl Measured {
     }
 
     /// The name of the scenario; `None` for a run of `loadgen`.
-    pub(super) fn scenario(&self) -> Option<&str> {
+    pub(crate) fn scenario(&self) -> Option<&str> {
         let manifest = self.conditions.manifest.as_ref()?;
         (manifest.kind == RunKind::Chaos).then_some(&manifest.name)
     }

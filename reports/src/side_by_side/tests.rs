@@ -184,6 +184,13 @@ fn a_store_that_the_generator_could_not_saturate_is_never_called_slower() {
 }
 
 #[test]
+fn a_column_that_has_only_measured_the_generator_is_incomplete() {
+    let bound = probe("b", 8000, 7000, LoadVerdict::GeneratorBound(String::new()));
+    let shown = text(&side_by_side([vec![probe("a", 8000, 8000, LoadVerdict::Valid)], vec![bound]]));
+    assert!(shown.contains("INCOMPLETE") && shown.contains("the load generator was the limit"), "{shown}");
+}
+
+#[test]
 fn stores_and_settings_may_differ_but_not_load_or_machine() {
     let unequal = |change: fn(&mut Manifest)| {
         let other = faulted("b", &[(1, 0)], |run| change(run.manifest.as_mut().unwrap()));

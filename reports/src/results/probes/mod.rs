@@ -150,7 +150,11 @@ impl Probes {
         if let Some(error) = &self.error {
             return Headline::new(Tone::Warning, EndingKind::Error.word(), error);
         }
-        if let Some(failure) = &self.failure {
+        let has_failed =
+            |probe: &Probe| probe.point.achieved_rate == 0.0 && probe.point.verdict == ProbeVerdict::Failed;
+        let all_failed = !found.probes.is_empty() && found.probes.iter().all(has_failed);
+        if let Some(failure) = self.failure.as_deref().or(all_failed.then_some("no operation has succeeded"))
+        {
             return Headline::new(Tone::Bad, EndingKind::Failures.word(), failure);
         }
         if let Some(capacity) = &found.capacity {

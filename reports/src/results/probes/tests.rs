@@ -42,6 +42,19 @@ fn a_search_begins_with_its_capacity_or_its_error() {
 }
 
 #[test]
+fn a_sweep_without_a_success_has_measured_nothing() {
+    let mut failed = probe("sweep");
+    (failed["achieved_rate"], failed["verdict"]) = (json!(0.0), json!("failed"));
+    let sweep: Probes =
+        serde_json::from_value(json!({"sweep": {"points": [failed], "probes": [failed]}})).unwrap();
+    let headline = sweep.document(None, Place::Nowhere).headline().to_string();
+    assert_eq!(
+        headline,
+        format!("{}: no operation has succeeded", EndingKind::Failures.word().to_uppercase())
+    );
+}
+
+#[test]
 fn a_verdict_matches_the_objective() {
     assert_eq!([true, false].map(|without| ProbeVerdict::Passed.name(without)), ["kept up", "passed"]);
 }
