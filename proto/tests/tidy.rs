@@ -85,8 +85,7 @@ const TIERS: [&str; 4] = [".ci/run", ".ci/release", ".ci/nightly", ".ci/measure"
 #[test]
 fn every_command_in_the_manuals_is_run_by_a_tier() {
     let scripts = TIERS.map(read).concat() + &read(".ci/lib.sh");
-    let commands = scripts.lines().map(|line| line.trim_start().trim_start_matches("check "));
-    let commands: Vec<&str> = commands.collect();
+    let commands = Vec::from_iter(scripts.lines().map(|line| line.trim_start().trim_start_matches("check ")));
     let mut count = 0;
     for manual in manuals() {
         for block in read(&manual).split("```sh\n").skip(1) {

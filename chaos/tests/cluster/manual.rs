@@ -74,8 +74,9 @@ fn follow(page: &str) {
     copy.args(["-RL", "records", "examples"]).arg(folder.join("chaos")).current_dir(PACKAGE);
     assert!(copy.status().unwrap().success());
 
-    let mut failures = Vec::new();
-    for block in blocks(page) {
+    let (blocks, mut failures) = (blocks(page), Vec::new());
+    assert!(blocks.iter().any(|block| block.language == "console"), "{page} has no example");
+    for block in blocks {
         if block.language != "console" {
             block.save_if_named(folder).unwrap();
             continue;

@@ -1,11 +1,11 @@
 //! Compares a program's output with what a manual shows of it.
 
-/// The units that a program chooses by the size of a number.
-const UNITS: [&str; 11] = ["s", "ms", "µs", "ns", "B", "KiB", "MiB", "GiB", "kB", "MB", "k"];
+/// The units among which a program chooses by the size of a number: of time, of memory, and of counts.
+const UNITS: [&[&str]; 3] = [&["s", "ms", "µs", "ns"], &["B", "KiB", "MiB", "GiB", "kB", "MB"], &["", "k"]];
 /// The length of an abbreviated commit.
 const HASH_DIGITS_MIN: usize = 7;
 
-/// A text without what differs from run to run: numbers with their signs and units, hashes, and the blanks that align them.
+/// A text without what differs from run to run: numbers with their signs and the prefixes of their units, hashes, and the blanks that align them.
 pub fn form_of(text: &str) -> String {
     let is_of_word = |c: char| c.is_alphanumeric();
     let mut form = String::new();
@@ -16,8 +16,11 @@ pub fn form_of(text: &str) -> String {
             form.pop();
         }
         let letters = word.replace(|c: char| c.is_ascii_digit(), "");
-        if !is_hash && !UNITS.contains(&letters.as_str()) {
-            form += &letters;
+        if !is_hash {
+            form += UNITS
+                .iter()
+                .find(|units| units.contains(&letters.as_str()))
+                .map_or(&letters, |units| units[0]);
         }
         form += piece[word.len()..].trim_matches(['.', ',']);
     }
