@@ -112,6 +112,8 @@ async fn postgres_executes_every_operation() {
     assert!(presence.software.starts_with("PostgreSQL 1"), "{presence:?}");
 
     let of_scram = format!("{url}?user=scram&database=postgres");
+    // Without a database, the URL means that of the user.
+    let url = format!("{url}/postgres");
     for (url, credential) in [(&of_scram, "one"), (&url, "scram:one"), (&url, "hashed:two")] {
         execute(&client(url, login(credential)), get("k")).await;
     }

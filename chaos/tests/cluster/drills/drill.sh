@@ -13,7 +13,10 @@ begin() {
     local before
     before=$(./left)
     new_run
-    "${CHAOS[@]}" "$URL" --duration 40s --rate 100 "$@" &
+    rm -f progress
+    "${CHAOS[@]}" "$URL" --duration 40s --rate 100 "$@" 2> >(tee progress >&2) &
+    # `left` takes a connection, which must be free while the drill counts them.
+    until grep -qs 'cluster is up' progress; do kill -0 $!; sleep 0.2; done
     until [ "$(./left)" -gt $((before + 100)) ]; do kill -0 $!; sleep 0.2; done
 }
 
