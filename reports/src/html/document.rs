@@ -142,7 +142,10 @@ pub(super) fn table(table: &Table) -> Html {
     html! {
         div.scroll { table.(table.class) {
             @if table.has_titles() {
-                thead { tr { @for (column, class) in table.columns.iter().zip(&classes) { th.(class) scope="col" { (column.title) } } } }
+                thead { tr { @for (column, class) in table.columns.iter().zip(&classes) {
+                    // A screen reader would announce a heading without a text.
+                    @if column.title.is_empty() { td {} } @else { th.(class) scope="col" { (column.title) } }
+                } } }
             }
             tbody { @for row in &table.rows {
                 tr class=[Some(&row.class).filter(|class| !class.is_empty())] data-words=[row.words.as_deref()] {

@@ -12,8 +12,8 @@
   // The cells of a table that is too wide wrap, each with the heading that was above it.
   const fitTable = (table) => {
     if (!phone.matches) return table.classList.remove("stacked");
-    if (!table.tHead || table.matches(".stacked, details:not([open]) *") || table.offsetWidth <= table.parentElement.clientWidth) return;
-    const headings = new Map([...table.tHead.rows[0].cells].map((cell) => [cell.offsetLeft, cell.textContent]));
+    if (table.matches(".stacked, details:not([open]) *") || table.offsetWidth <= table.parentElement.clientWidth) return;
+    const headings = new Map([...(table.tHead?.rows[0].cells ?? [])].map((cell) => [cell.offsetLeft, cell.textContent]));
     const cells = [...table.querySelectorAll("td:not([colspan])")].map((cell) => [cell, headings.get(cell.offsetLeft)]);
     for (const [cell, heading] of cells) if (heading) cell.dataset.heading = heading;
     table.classList.add("stacked");
