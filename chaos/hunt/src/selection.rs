@@ -287,7 +287,15 @@ impl ScenarioSource {
         match self {
             ScenarioSource::File(path) => Scenario::load_with(path, overrides),
             ScenarioSource::BuiltIn(included) => included.load_with(overrides),
-            ScenarioSource::Flags(text) => Scenario::parse_with(Path::new(FLAGS), text, overrides),
+            ScenarioSource::Flags(text) => {
+                Scenario::parse_with(Path::new(FLAGS), text, overrides).map_err(|mut error| {
+                    // The user has never seen that text, so its lines would only confuse them.
+                    if let ScenarioError::Wrong { problems, .. } = &mut error {
+                        problems.iter_mut().for_each(|problem| problem.place = None);
+                    }
+                    error
+                })
+            }
         }
     }
 

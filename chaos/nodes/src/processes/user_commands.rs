@@ -110,7 +110,7 @@ impl Processes {
             }
             if self.now() >= deadline || !self.wait_until(self.now() + to_nanos(SAMPLE_INTERVAL)).await {
                 let what = "the leader stayed, every node kept answering, and no operation failed";
-                let advice = "if its effect comes later, raise `within`";
+                let advice = "if its effect comes later, raise `within`, or `--within` of a drill";
                 injection
                     .add_evidence(false, format!("{ran}; for {} after that, {what}; {advice}", Span(within)));
                 return Ok(());

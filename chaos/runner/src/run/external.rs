@@ -96,6 +96,12 @@ pub(super) async fn take_over(
             "stay: the store file has no `delete`"
         };
         tell(format!("writing {volume}, only to keys that begin with `{prefix}`, which {fate}"));
+        if run.scenario.commands().next().is_some() {
+            tell(
+                "the load also goes on while the run waits for a command or its effect, and then writes more"
+                    .to_owned(),
+            );
+        }
         try_operations(run, cluster, &service, keys).await?;
         Ok(quota)
     };
