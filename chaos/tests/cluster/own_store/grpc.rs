@@ -9,7 +9,7 @@ const ETCD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/grpc/etcd-grpc
 const PYSYNCOBJ: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/grpc/pysyncobj-grpc.yaml");
 
 /// A node that answers reads from its own copy falls behind.
-const ISOLATED_FOLLOWER: &str = "name: local\nduration: 6s\nworkload: { rate: 60/s, keys: 4 }\n\
+const ISOLATED_FOLLOWER: &str = "name: local\nduration: 6s\nworkload: { rate: 60/s, keys: 4, fresh_keys: 30% }\n\
     faults: [partition: { shape: isolate, target: follower, at: 2s, for: 2s }]\n";
 
 /// Writes the file of the reference store, whose nodes `chaos` can run too. Returns its path.
