@@ -64,8 +64,10 @@ def measure(part: str, asked: argparse.Namespace, programs: Programs) -> None:
     is_store = part == "store"
     with nullcontext(partial(stores.measure, programs, asked.trials)) if is_store else clients(part, programs, base, asked.trials) as one:
         for case, vary in CASES.items():
-            if case in (asked.case or (FEW_CASES if is_store else way.cases)) and not (is_store and vary(base).share):
+            if case in (asked.case or (FEW_CASES if is_store else way.cases)):
                 with reported(f"{part} ({case})"):
+                    if is_store and vary(base).share:
+                        raise Failed("the stores are only compared in closed loops; name other parts with --part")
                     one(vary(base))
 
 

@@ -18,10 +18,16 @@ CORES = sorted(os.sched_getaffinity(0))
 CLIENT, SERVERS = CORES[:1], CORES[-1:]
 # Large values queue up at servers that share one core.
 TIMEOUT = 30
+# The exit code of `loadgen` for wrong usage.
+USAGE = 2
 
 
 class Failed(Exception):
     """Why there are no numbers."""
+
+
+class Refused(Failed):
+    """A program does not take its arguments, so another attempt would not help."""
 
 
 @dataclass(frozen=True)
@@ -53,7 +59,9 @@ class Process:
     errors: IO[bytes]
 
     def failure(self) -> Failed:
-        return Failed(f"`{' '.join(self.command)[:500]}` ended with {self.child.wait()}: {text_of(self.errors)}")
+        code = self.child.wait()
+        kind = Refused if code == USAGE and Path(self.command[0]).name == "loadgen" else Failed
+        return kind(f"`{' '.join(self.command)[:500]}` ended with {code}: {text_of(self.errors)}")
 
 
 @contextmanager

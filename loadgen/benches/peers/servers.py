@@ -11,7 +11,7 @@ from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
 
-from programs import SERVERS, Failed, Process, Programs, run, started, text_of
+from programs import SERVERS, Failed, Process, Programs, Refused, run, started, text_of
 
 HOST = "127.0.0.1"
 START_SECONDS = 60
@@ -51,6 +51,8 @@ class Servers:
                     raise process.failure()
             try:
                 return attempt()
+            except Refused:
+                raise
             except (Failed, OSError, json.JSONDecodeError) as reason:
                 if time.monotonic() > deadline:
                     raise Failed(f"the servers are not ready after {START_SECONDS} s: {reason}") from None

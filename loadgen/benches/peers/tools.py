@@ -38,10 +38,10 @@ def pgbench(load: Load, node: str, count: int, scratch: Path) -> Sample:
 
 def mariadb_slap(load: Load, node: str, count: int, scratch: Path) -> Sample:
     """It repeats one text, so the server draws the key of a put, and all reads are of one key."""
-    key, value = f"{FIRST_KEY} + CAST(FLOOR(RAND() * {load.keys}) AS UNSIGNED)", (b"v" * load.value_bytes).hex()
+    key, value = f"{FIRST_KEY} + CAST(FLOOR(RAND() * {load.keys}) AS UNSIGNED)", "v" * load.value_bytes
     script = scratch / "slap.sql"
     script.write_text({
-        "put": f"INSERT INTO test.whitewater VALUES ({key}, x'{value}') ON DUPLICATE KEY UPDATE v = VALUES(v)",
+        "put": f"INSERT INTO test.whitewater VALUES ({key}, _binary'{value}') ON DUPLICATE KEY UPDATE v = VALUES(v)",
         "get": f"SELECT (SELECT v FROM test.whitewater WHERE k = '{FIRST_KEY}')",
     }[load.operation])
     host, port = node.split(":")
