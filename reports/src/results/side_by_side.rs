@@ -8,7 +8,7 @@ use crate::document::{
 };
 use crate::row;
 use crate::side_by_side::{self as runs, Estimate, Figures, INTERVALS, SideBySide, answers, offered};
-use crate::view::cost::{LEGEND, LOST_WRITES, MEASURES};
+use crate::view::cost::{LEGEND, LOST_WRITES, MEASURES, P99};
 
 impl SideBySide {
     /// It begins with what has not held, if anything, and with the answers: which store is fastest, is back first, and loses data.
@@ -178,7 +178,9 @@ pub(crate) fn costs(figures: &Figures<'_>, place: Place<'_>, depth: Depth) -> Se
         })
     });
     let measures = MEASURES.iter().enumerate().map(|(number, measure)| {
-        Column::text(measure.heading).at(if number <= LOST_WRITES { Depth::Brief } else { Depth::Page })
+        // Only the p99 shows what a slow node costs.
+        let is_brief = number <= LOST_WRITES || number == P99;
+        Column::text(measure.heading).at(if is_brief { Depth::Brief } else { Depth::Page })
     });
     let table = Table::new(["fault", "store"].map(Column::text).into_iter().chain(measures), rows).grouped();
     let section = Section::new("costs", "What each fault cost").at(depth).table(table).remarks([INTERVALS]);

@@ -16,6 +16,7 @@ pub(crate) struct CostMeasure {
 
 pub(crate) const WITHOUT_WRITE: usize = 0;
 pub(crate) const LOST_WRITES: usize = 1;
+pub(crate) const P99: usize = 5;
 
 /// The two numbers of a cost, and then those beside them.
 pub(crate) const MEASURES: [CostMeasure; 6] = [
