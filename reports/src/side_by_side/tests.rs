@@ -109,7 +109,11 @@ fn each_fault_has_its_own_answer_and_one_lossy_run_is_not_hidden() {
         ]
     );
     let document = all.document(Place::Nowhere);
-    assert!(document.markdown().contains("| fault 0 | a | 3.00 s | 0 (0–7) |"), "{}", document.markdown());
+    assert!(
+        document.markdown().contains("| fault 0 | a | 3.00 s | 0 (0–7) | 1.00 ms |"),
+        "{}",
+        document.markdown()
+    );
     assert!(
         all.csv().contains("a,a,,trial,fault 0,lost_writes,count,0.0,0.0,7.0,range,3,false"),
         "{}",
