@@ -98,6 +98,6 @@ A whole command in quotes is refused before anything is recorded, also if it nam
 
   $ chaos drill redis://127.0.0.1:1 --allow-faults --out run -- 'curl -H X-Key:WORD {leader.host}/failover' 2>&1 | grep -E '^error|WORD| = '
   error[scenario]: the program of this command has a blank and a placeholder of a node
-    = give the program and each argument as a word of its own; no shell splits them
+   = give the program and each argument as a word of its own; no shell splits them
   [2]
   $ test ! -e run
