@@ -5,7 +5,7 @@ use std::error::Error;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use engine::ProbeError;
 use engine::client::{Client, ClientOptions};
@@ -19,12 +19,17 @@ use stores::target::{
 use stores::wire::{CallError, ConnectRefusal, Options, Security, speaks_tls};
 use thiserror::Error;
 use tokio::net::lookup_host;
+use tokio::time::sleep;
 use tonic::Code;
 
 use crate::affinity::Cores;
 
 /// Time limit for a node to report its status.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long a server may still count the closed connections of an earlier load against its limit, and how often it is asked meanwhile.
+const RELEASE_TIME: Duration = Duration::from_secs(2);
+const RELEASE_POLL: Duration = Duration::from_millis(250);
 
 /// File descriptors reserved for other purposes than connections: the record, the runtime, and the sampling of nodes.
 const RESERVED_FILES: u64 = 64;
@@ -53,6 +58,9 @@ pub(crate) enum SessionError {
     /// The environment failed; the same options may work later or elsewhere.
     #[error("{0}")]
     Environment(String),
+    /// A node has as many connections as it allows.
+    #[error("{0}")]
+    Full(String),
 }
 
 impl SessionError {
@@ -86,6 +94,16 @@ impl Session {
     pub(crate) async fn open(options: SessionOptions) -> Result<Session, SessionError> {
         let connections = u64::try_from(options.client.connections.max(1)).unwrap_or(u64::MAX);
         raise_file_limit(connections, node_count(&options.endpoints))?;
+        let deadline = Instant::now() + RELEASE_TIME;
+        loop {
+            match Session::open_once(options.clone()).await {
+                Err(SessionError::Full(_)) if Instant::now() < deadline => sleep(RELEASE_POLL).await,
+                opened => return opened,
+            }
+        }
+    }
+
+    async fn open_once(options: SessionOptions) -> Result<Session, SessionError> {
         let allow_unreachable = options.allow_unreachable;
         let mut session = Session::connect(options).await?;
         if session.cluster.is_none() && !session.endpoints.addresses().is_empty() {
@@ -215,7 +233,10 @@ impl Session {
 
             let reason = &failed.error;
             if let Some(refusal) = self.refusal(endpoint, failed).await {
-                return Err(SessionError::environment(refusal));
+                return Err(match failed.refusal {
+                    Some(ConnectRefusal::Full) => SessionError::Full(refusal),
+                    _ => SessionError::environment(refusal),
+                });
             }
             if !(allow_unreachable && some_answer) {
                 let alternative =
@@ -275,7 +296,7 @@ impl Session {
                     .or_else(|| Some(format!("endpoint {endpoint} answers with an error: {reason}"))),
             },
             CallError::Lost { reason } | CallError::NotSent { reason }
-                if failed.refusal == Some(ConnectRefusal::Settings) =>
+                if matches!(failed.refusal, Some(ConnectRefusal::Settings | ConnectRefusal::Full)) =>
             {
                 Some(format!("endpoint {endpoint} answers, but cannot be used with these settings: {reason}"))
             }

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use clap::Args;
 use engine::cleanup::{Cleaned, Extent, Written, clean_up};
@@ -13,16 +13,12 @@ use record::format::{count, grouped};
 use record::{Load, Operation, RunFolder, RunKind};
 use serde::Deserialize;
 use serde_json::json;
-use tokio::time::sleep;
 
 use super::args::{LOADED_PREFIX, RunArgs, TargetArgs};
 use super::interrupt::until_interrupted;
 use super::probing::block_on;
 use super::{CommandError, session, units};
 use crate::session::Session;
-
-const RECONNECT_TIME: Duration = Duration::from_secs(2);
-const RECONNECT_PAUSE: Duration = Duration::from_millis(250);
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -125,7 +121,7 @@ pub(super) async fn after_run(
         let warmup = data.map_or(0, |data| data.warmup.total());
         let operations = data.filter(|_| !config.preload).map(|data| data.load.planned + warmup);
         let inserts = data.map_or(0, |data| inserts(&data.load)) + warmup;
-        let session = reopen(&args.target, config.timeout).await?;
+        let session = session::open_for_cleanup(&args.target, config.timeout).await?;
         delete(session, vec![own_keys(workload, operations, inserts)], config.timeout).await
     };
     let failure = match cleaned.await {
@@ -140,17 +136,6 @@ pub(super) async fn after_run(
         "the cleanup has failed: {failure}; finish it with `{}` and the --target of the run",
         record::format::command(&command)
     ))
-}
-
-/// Connects after a load. For a moment, a server may still count the closed connections of that load against its limit.
-async fn reopen(target: &TargetArgs, timeout: Duration) -> Result<Session, CommandError> {
-    let deadline = Instant::now() + RECONNECT_TIME;
-    loop {
-        match session::open_for_cleanup(target, timeout).await {
-            Err(_) if Instant::now() < deadline => sleep(RECONNECT_PAUSE).await,
-            opened => return opened,
-        }
-    }
 }
 
 fn own_keys(workload: Workload, operations: Option<u64>, inserts: u64) -> Written {

@@ -50,7 +50,7 @@ impl From<SessionError> for CommandError {
     fn from(error: SessionError) -> CommandError {
         match &error {
             SessionError::Usage(_) => CommandError::usage(error),
-            SessionError::Environment(_) => CommandError::environment(error),
+            SessionError::Environment(_) | SessionError::Full(_) => CommandError::environment(error),
         }
     }
 }

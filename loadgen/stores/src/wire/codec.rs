@@ -51,6 +51,9 @@ pub enum CodecError {
     /// The server refuses this client, and another credential or other TLS settings may help. The text names the options.
     #[error("{0}")]
     Settings(String),
+    /// The server has as many connections as it allows. The text is its own.
+    #[error("the server refuses the connection: {0}; pass fewer --connections")]
+    Full(String),
     /// The server refuses or ends the connection for another reason.
     #[error("{0}")]
     Closed(String),

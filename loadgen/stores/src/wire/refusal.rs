@@ -10,6 +10,8 @@ use super::socket::TlsError;
 pub enum ConnectRefusal {
     /// See [`CodecError::Settings`].
     Settings,
+    /// See [`CodecError::Full`].
+    Full,
     /// The server speaks TLS, but not with this client.
     Tls,
 }
@@ -19,6 +21,7 @@ impl ConnectRefusal {
         let cause = error.get_ref()?;
         match cause.downcast_ref() {
             Some(CodecError::Settings(_)) => Some(ConnectRefusal::Settings),
+            Some(CodecError::Full(_)) => Some(ConnectRefusal::Full),
             _ => cause.is::<TlsError>().then_some(ConnectRefusal::Tls),
         }
     }

@@ -59,7 +59,7 @@ pub(super) fn answer(
 /// The error if the server refuses the connection.
 pub(super) fn refused(error: &Report, with_tls: bool) -> CodecError {
     if TOO_MANY_CONNECTIONS.contains(&&*error.code) {
-        CodecError::Settings(format!("the server refuses the connection: {error}; pass fewer --connections"))
+        CodecError::Full(error.to_string())
     } else {
         refusal(error, &LOGIN_REFUSED, with_tls)
     }

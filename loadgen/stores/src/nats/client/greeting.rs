@@ -87,7 +87,7 @@ pub(super) fn refusal(reason: &str) -> CodecError {
     } else if is_about("auth") {
         "check --token-file"
     } else if is_about("connections exceeded") {
-        "pass fewer --connections"
+        return CodecError::Full(reason.to_owned());
     } else {
         return CodecError::Closed(refused);
     };

@@ -153,16 +153,17 @@ impl Session {
     fn refused(&self, report: &Report) -> CodecError {
         let says =
             |words: &[&str]| report.code == OF_POOLER && words.iter().any(|word| report.text.contains(word));
-        let advice = if report.code == NO_DATABASE || says(&["no such database"]) {
-            "name another one in --target"
+        if report.code == NO_DATABASE || says(&["no such database"]) {
+            CodecError::Settings(format!(
+                "the server refuses the connection: {report}; name another one in --target"
+            ))
         } else if report.code == TOO_MANY_CONNECTIONS || says(&["connections allowed"]) {
-            "pass fewer --connections"
+            CodecError::Full(report.to_string())
         } else if says(&["authentication", "no such user", "login rejected", "SSL", "TLS"]) {
-            return refusal(report, &[OF_POOLER], self.with_tls);
+            refusal(report, &[OF_POOLER], self.with_tls)
         } else {
-            return refusal(report, &LOGIN_REFUSED, self.with_tls);
-        };
-        CodecError::Settings(format!("the server refuses the connection: {report}; {advice}"))
+            refusal(report, &LOGIN_REFUSED, self.with_tls)
+        }
     }
 
     /// Keeps what a message says about the current request.
@@ -501,7 +502,7 @@ mod tests {
             .unwrap_err()
         {
             CodecError::Settings(advice) => Some(advice),
-            CodecError::Closed(_) | CodecError::Protocol(_) => None,
+            CodecError::Full(_) | CodecError::Closed(_) | CodecError::Protocol(_) => None,
         };
         assert!(refused(&mut session(), "28000").unwrap().contains("--tls-ca"));
         assert_eq!(refused(&mut session(), "57P03"), None);

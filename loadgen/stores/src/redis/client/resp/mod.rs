@@ -243,16 +243,15 @@ impl Resp {
 
     /// The error if this is what a server says to a connection that it does not accept.
     fn connection_refusal(&mut self, error: &[u8]) -> Option<CodecError> {
-        let advice = if error.starts_with(b"ERR max number of clients") {
-            "; pass fewer --connections"
+        let refusal = if error.starts_with(b"ERR max number of clients") {
+            CodecError::Full(error_text(error))
         } else if error.starts_with(b"DENIED ") {
-            ""
+            CodecError::Settings(format!("the server refuses the connection: {}", error_text(error)))
         } else {
             return None;
         };
         self.is_connection_refused = true;
-        let words = error_text(error);
-        Some(CodecError::Settings(format!("the server refuses the connection: {words}{advice}")))
+        Some(refusal)
     }
 }
 
