@@ -8,7 +8,7 @@ use crate::document::{
 };
 use crate::row;
 use crate::side_by_side::{self as runs, Estimate, Figures, INTERVALS, SideBySide, answers, offered};
-use crate::view::cost::{LEGEND, LOST_WRITES, MEASURES, P99};
+use crate::view::cost::{LEGEND, LOST_WRITES, MEASURES};
 
 impl SideBySide {
     /// It begins with what has not held, if anything, and with the answers: which store is fastest, is back first, and loses data.
@@ -177,10 +177,8 @@ pub(crate) fn costs(figures: &Figures<'_>, place: Place<'_>, depth: Depth) -> Se
             Row { class: if loses { "loses".to_owned() } else { String::new() }, ..row }
         })
     });
-    let measures = MEASURES.iter().enumerate().map(|(number, measure)| {
-        // Only the p99 shows what a slow node costs.
-        let is_brief = number <= LOST_WRITES || number == P99;
-        Column::text(measure.heading).at(if is_brief { Depth::Brief } else { Depth::Page })
+    let measures = MEASURES.iter().map(|measure| {
+        Column::text(measure.heading).at(if measure.is_main { Depth::Brief } else { Depth::Page })
     });
     let table = Table::new(["fault", "store"].map(Column::text).into_iter().chain(measures), rows).grouped();
     let section = Section::new("costs", "What each fault cost").at(depth).table(table).remarks([INTERVALS]);

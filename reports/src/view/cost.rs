@@ -11,12 +11,13 @@ pub(crate) struct CostMeasure {
     pub(crate) name: &'static str,
     pub(crate) heading: &'static str,
     pub(crate) unit: ThresholdUnit,
+    /// Whether a terminal shows it too, and not only a page.
+    pub(crate) is_main: bool,
     pub(crate) of: fn(&FaultCost) -> Option<f64>,
 }
 
 pub(crate) const WITHOUT_WRITE: usize = 0;
 pub(crate) const LOST_WRITES: usize = 1;
-pub(crate) const P99: usize = 5;
 
 /// The two numbers of a cost, and then those beside them.
 pub(crate) const MEASURES: [CostMeasure; 6] = [
@@ -24,36 +25,43 @@ pub(crate) const MEASURES: [CostMeasure; 6] = [
         name: "time_without_write",
         heading: "without a write",
         unit: ThresholdUnit::Nanoseconds,
+        is_main: true,
         of: |cost| Some(cost.time_without_write? as f64),
     },
     CostMeasure {
         name: "lost_writes",
         heading: "writes lost",
         unit: ThresholdUnit::Count,
+        is_main: true,
         of: |cost| Some(cost.lost_writes? as f64),
     },
     CostMeasure {
         name: "failed_writes",
         heading: "writes failed",
         unit: ThresholdUnit::Count,
+        is_main: false,
         of: |cost| Some(cost.failed_writes? as f64),
     },
     CostMeasure {
         name: "time_without_write_at_return",
         heading: "outage at the return",
         unit: ThresholdUnit::Nanoseconds,
+        is_main: false,
         of: |cost| Some(cost.time_without_write_at_return? as f64),
     },
     CostMeasure {
         name: "time_without_read",
         heading: "without a read",
         unit: ThresholdUnit::Nanoseconds,
+        is_main: false,
         of: |cost| Some(cost.time_without_read? as f64),
     },
+    // Only it shows what a slow node costs.
     CostMeasure {
         name: "p99",
         heading: "p99",
         unit: ThresholdUnit::Nanoseconds,
+        is_main: true,
         of: FaultCost::p99_with_failures,
     },
 ];

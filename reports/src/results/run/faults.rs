@@ -125,12 +125,8 @@ pub(super) fn sections(judged: &JudgedRun<'_>) -> [Section; 5] {
 }
 
 fn costs(judged: &JudgedRun<'_>) -> Section {
-    let measures = cost::MEASURES.iter().enumerate().map(|(number, measure)| {
-        Column::number(measure.heading).at(if number <= cost::LOST_WRITES {
-            Depth::Full
-        } else {
-            Depth::Page
-        })
+    let measures = cost::MEASURES.iter().map(|measure| {
+        Column::number(measure.heading).at(if measure.is_main { Depth::Full } else { Depth::Page })
     });
     let rows = (1..).zip(faults(judged.run)).zip(&judged.costs).map(|((number, fault), cost)| {
         Row::from_iter([u64::to_string(&number), fault.label.clone()].into_iter().chain(cost::cells(cost)))
