@@ -65,6 +65,8 @@ def measure(part: str, asked: argparse.Namespace, programs: Programs) -> None:
     with nullcontext(partial(stores.measure, programs, asked.trials)) if is_store else clients(part, programs, base, asked.trials) as one:
         for case, vary in CASES.items():
             if case in (asked.case or (FEW_CASES if is_store else way.cases)):
+                if is_store and vary(base).share and not asked.part:
+                    continue
                 with reported(f"{part} ({case})"):
                     if is_store and vary(base).share:
                         raise Failed("the stores are only compared in closed loops; name other parts with --part")
