@@ -193,7 +193,7 @@ impl<'a> Page<'a> {
     }
 
     fn valid(&mut self, is_valid: bool) {
-        let help = "1 if nothing speaks against these numbers, else 0.";
+        let help = "1 if the run has passed and its load is valid, else 0.";
         self.single("whitewater_valid", "gauge", help, u8::from(is_valid).into());
     }
 
