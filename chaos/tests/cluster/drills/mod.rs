@@ -286,11 +286,22 @@ fn the_owner_of_mariadb_is_unharmed_also_by_a_user_who_may_write_to_the_replica(
     assert_eq!(scratch.status_of("isolation"), CheckStatus::Pass);
 }
 
+/// The owner has locked the rows of the drill, as a transaction of the drill may.
+#[test]
+#[ignore = "needs mariadb-server"]
+fn a_switchover_of_mariadb_is_not_held_up_by_statements_that_wait_for_a_row() {
+    let script = r#"begin
+        ./admin $P1 'BEGIN; SELECT COUNT(*) FROM shop.whitewater FOR UPDATE; DO SLEEP(120)' >holder.log 2>&1 &
+        until ./admin $P1 'SELECT trx_state FROM information_schema.innodb_trx' | grep -q 'LOCK WAIT'; do sleep 0.2; done
+        ./fault timeout 30 ./admin $P1 'SET GLOBAL read_only = 1; SET GLOBAL read_only = 0'"#;
+    beside("mariadb 28", 0, script);
+}
+
 /// Both servers replicate from each other, so each has a replica.
 #[test]
 #[ignore = "needs mariadb-server"]
 fn a_replica_of_mariadb_that_has_a_replica_is_refused_and_the_primary_of_a_pair_is_not() {
-    let script = "./follow $P1 $P2; ./admin $P1 'SET GLOBAL read_only = 0'
+    let script = "./follow $P1 $P2
         until ./admin $P1 'SHOW STATUS' | grep -q 'Slaves_running.1' && ./admin $P2 'SHOW STATUS' | grep -q 'Slaves_connected.1'; do sleep 0.2; done
         drill --duration 2s
         ./admin $P2 'SET GLOBAL read_only = 0'

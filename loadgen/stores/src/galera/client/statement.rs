@@ -42,9 +42,16 @@ pub(super) const AFTER_EARLIER_WRITES: &str = "/*M! SET STATEMENT wsrep_sync_wai
 
 /// Prepares a connection: each statement is a transaction, a value that does not fit is an error, and reads wait as long as `sync_wait`
 /// says. `sync_wait` is `None` for a server without the variables of Galera, such as MySQL.
+///
+/// A statement waits for a row only briefly. `SET GLOBAL read_only = 1`, the first step of a switchover, waits for that statement, and
+/// blocks all other writes, also those of the transaction that has the row. The server does not see this deadlock, and by default it lasts
+/// for 50 s.
 pub(super) fn prepare(sync_wait: Option<u8>) -> String {
     let wait = sync_wait.map(|wait| format!(", wsrep_sync_wait = {wait}"));
-    format!("SET SESSION autocommit = 1, sql_mode = 'STRICT_ALL_TABLES'{}", wait.unwrap_or_default())
+    format!(
+        "SET SESSION autocommit = 1, sql_mode = 'STRICT_ALL_TABLES', innodb_lock_wait_timeout = 1{}",
+        wait.unwrap_or_default()
+    )
 }
 
 /// The statement that precedes the creation of the table. Its error is ignored: the database may exist, and the user have no right to
