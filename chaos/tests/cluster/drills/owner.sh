@@ -8,6 +8,9 @@
 # room. It may then also lose new writes if `is_asynchronous` is set, and the copies that the test lists in the file `ended`.
 copies=() is_asynchronous='' pool=() loops=()
 POOL_SIZE=10
+# The pool, and one for each of the loops that write and read.
+# shellcheck disable=SC2034 # for the servers
+OWNER_CONNECTIONS=$((POOL_SIZE + 2))
 NO_ROOM='OOM command|max number of clients|too many|slots are reserved|space exceeded|insufficient'
 
 complain() { echo "the owner: $*" >>complaints; }

@@ -155,7 +155,7 @@ unix_socket_directories = '$PWD'
 ssl = on
 ssl_cert_file = '$PWD/cert.pem'
 ssl_key_file = '$PWD/key.pem'
-max_connections = $((POOL_SIZE + $1 + 3))
+max_connections = $((OWNER_CONNECTIONS + $1 + 3))
 wal_level = logical
 # Transactions deadlock several times a second, and the drills here are short.
 deadlock_timeout = 50ms
@@ -205,12 +205,12 @@ mariadb() {
     script sql <<<"MYSQL_PWD=$PASSWORD exec mariadb --no-defaults --socket=\"$PWD/\$1.socket\" -u shop -N -e \"\$2\" shop"
     for port in "$P1" "$P2"; do
         start mariadbd --no-defaults --datadir="$PWD/$port" --socket="$PWD/$port.socket" --bind-address=127.0.0.1 --port="$port" \
-            --ssl-cert="$PWD/cert.pem" --ssl-key="$PWD/key.pem" --require-secure-transport=ON --max-connections=$((POOL_SIZE + $1 + 1)) --server-id="$port" \
+            --ssl-cert="$PWD/cert.pem" --ssl-key="$PWD/key.pem" --require-secure-transport=ON --max-connections=$((OWNER_CONNECTIONS + $1 + 1)) --server-id="$port" \
             --log-bin=bin --log-slave-updates --gtid-strict-mode --innodb-log-file-size=8M
         wait_for ./admin "$port" 'SELECT 1'
     done
     script follow <<END
-./admin "\$1" "SET GLOBAL read_only = 1; CHANGE MASTER TO master_host = '127.0.0.1', master_port = \$2, master_user = 'root',
+./admin "\$1" "CHANGE MASTER TO master_host = '127.0.0.1', master_port = \$2, master_user = 'root',
     master_ssl = 1, master_use_gtid = current_pos; START SLAVE"
 END
     script switchover <<END
@@ -218,6 +218,7 @@ written=\$(./admin $P1 'SET GLOBAL read_only = 1; SELECT @@gtid_binlog_pos')
 ./admin $P2 "DO MASTER_GTID_WAIT('\$written'); STOP SLAVE; RESET SLAVE ALL; SET GLOBAL read_only = 0"
 ./follow $P1 $P2
 END
+    ./admin "$P2" 'SET GLOBAL read_only = 1'
     ./follow "$P2" "$P1"
     ./admin "$P1" "CREATE DATABASE shop; CREATE USER shop IDENTIFIED BY '$PASSWORD', admin IDENTIFIED BY '$PASSWORD';
         GRANT ALL ON shop.* TO shop; GRANT ALL ON *.* TO admin"

@@ -23,7 +23,11 @@ fn slow_what_a_store_lacks_is_left_out_and_named() {
     let text = scratch.ends(&scenario, &["--junit", junit.to_str().unwrap()], 0);
     assert_has(
         &text,
-        &["tiny 1.2.3", "create, delete, watches, since its store file lacks them", "tiny reports no roles"],
+        &[
+            "tiny 1.2.3",
+            "create, delete, watches, scans, sessions, since its store file lacks them",
+            "tiny reports no roles",
+        ],
     );
     assert!(faults(&scratch)[0].label.starts_with("pause random"));
     let history = scratch.read("history.jsonl");
