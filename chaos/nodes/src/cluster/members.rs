@@ -1,4 +1,4 @@
-//! Whether the members of an external cluster are back after a restart.
+//! Whether the members of an external cluster are back after a restart, or after the run has broken their connections.
 //!
 //! That a process listens on the ports of a member says little: a wrong command may have started it without its data or its cluster.
 
@@ -79,6 +79,17 @@ impl Cluster {
             }
             sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// Waits until all members have applied what has been written so far. The error names the member that is furthest behind.
+    pub async fn wait_until_replicated(&self, limit: Duration) -> Result<(), String> {
+        if timeout(limit, self.caught_up()).await.is_ok() {
+            return Ok(());
+        }
+        let samples = self.sample_members(&mut self.observers()).await;
+        let last = (0..samples.len()).min_by_key(|node| samples[*node].as_ref().map(|sample| sample.applied));
+        let name = self.member_name(last.unwrap_or_default());
+        Err(format!("{name} has not applied a write within {limit:?}; check that it replicates"))
     }
 
     /// Waits until each of these members leads, or knows a leader. If nodes do not report their leader, a member has to serve while

@@ -83,7 +83,7 @@ async fn write_patiently(
 }
 
 /// Retries a write until `limit`, with at least one attempt. Returns the error of the last attempt.
-async fn write(run: &Run<'_>, client: &Client, key: &str, limit: Duration) -> Result<(), String> {
+pub(super) async fn write(run: &Run<'_>, client: &Client, key: &str, limit: Duration) -> Result<(), String> {
     // Without this assumption, the rules of a store file may classify a transient error as a refusal.
     let knows_refusals = run.scenario.cluster.target.assumes(Assumption::CorrectAdapter);
     let (began, value) = (Instant::now(), probe_value());

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use engine::client::Client;
 use nodes::processes::Processes;
+use scenario::store::{Assumption, Settings};
 use scenario::testbed::Testbed;
 
-use super::{Failure, Keys, ShardProbes, capacity, failover, first_write};
+use super::{Failure, Keys, SETTLE_TIMEOUT, ShardProbes, capacity, failover, first_write};
 use crate::run::footprint::needs_trial_restarts;
 use crate::run::{Run, RunEvent, adapter, store_scenario};
 
@@ -41,11 +42,33 @@ pub(super) async fn wait_for_service(
     if patient.is_some() {
         capacity::reconnect(run.scenario, &testbed.service()).await?;
     }
+    wait_for_replication(run, testbed, client, keys).await?;
     if let Some(shards) = ShardProbes::of(run.scenario, &testbed.service(), keys)? {
         shards.write_all(limit).await.map_err(|why| Failure::NoFirstWrite(limit, why))?;
     }
     adapter::guard(run, testbed).await?;
     Ok(latency)
+}
+
+/// The run has broken the connections between the members of an external cluster, and PostgreSQL connects again only after seconds. A
+/// failover before that would lose writes, also the owner's. While nothing is written, a member without a connection seems up to date.
+async fn wait_for_replication(
+    run: &Run<'_>,
+    testbed: &Processes,
+    client: &Client,
+    keys: &Keys,
+) -> Result<(), Failure> {
+    let (scenario, cluster) = (run.scenario, testbed.cluster());
+    let is_observable = scenario.cluster.target.assumes(Assumption::ComparableIndexes)
+        && scenario.guarantees(&Settings::default()).replicas.is_none();
+    if !(run.is_external() && is_observable) {
+        return Ok(());
+    }
+    // An old connection is reset when it answers, so it may still have delivered the first write.
+    cluster.wait_until_replicated(SETTLE_TIMEOUT).await.map_err(Failure::Unfit)?;
+    let written = first_write::write(run, client, keys.probe(), READY_TIMEOUT).await;
+    written.map_err(|why| Failure::Unresponsive(READY_TIMEOUT, why))?;
+    cluster.wait_until_replicated(SETTLE_TIMEOUT).await.map_err(Failure::Unfit)
 }
 
 /// Gives the scenario of the run, and the one in its folder, its failover time and a load that the store can serve. Returns whether the
