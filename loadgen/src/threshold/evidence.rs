@@ -1,6 +1,6 @@
 //! The measurements that thresholds are evaluated against.
 //!
-//! [`super::Measurements`] implements [`Evidence`] for histograms and counters per interval.
+//! `Measurements` implements [`Evidence`] for histograms and counters per interval.
 
 use std::fmt;
 

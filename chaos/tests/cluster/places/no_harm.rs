@@ -112,7 +112,7 @@ fn no_run_fills_the_quota_of_etcd() {
     // The owner fills etcd up to its quota.
     while lab.put_into_etcd(100_000) {}
     let alarmed = run_to_error(&lab, RUNNING, &Scratch::new(), &load("rate: 1/s"));
-    for text in ["nothing was done", "NOSPACE", "etcdctl compact", "etcdctl defrag", "etcdctl alarm disarm"] {
+    for text in ["no load was sent", "NOSPACE", "etcdctl compact", "etcdctl defrag", "etcdctl alarm disarm"] {
         assert!(alarmed.contains(text), "{text}");
     }
 }
