@@ -9,7 +9,7 @@
   - name: violation
     meaning: >-
       The verdict names the check that failed, and usually shows a proof of a few operations, which you can verify by hand. A slow or busy
-      machine is no explanation: a correct store gives no wrong answer, however late it is.
+      machine cannot cause a violation: a correct store may answer late, but never wrongly.
     example: { record: etcd/old-reads, about: A leader of etcd 3.4.23 was paused and replaced. It then answered a read from its old state. }
     advice:
     - Look up the check that the verdict names.
@@ -25,12 +25,13 @@
     - If the store was only slow, [raise the deadline](verdicts.md#deadlines).
   - name: inconclusive
     meaning: >-
-      A run that could not have noticed a bug is never a pass. Usually a fault had no effect, the clients sent too little, or the test machine
-      stalled. A run is also inconclusive if a check has found something that may not be the fault of the store, such as a loss after its
-      files were damaged on purpose. A hunt is inconclusive if its runs decided too little, or missed a situation that it has to reach.
+      A run that could not have noticed a bug is never a pass. Usually a fault had no effect, the clients sent too little, or the test
+      machine stalled. A run is also inconclusive if a check has found something that may not be the fault of the store, such as a loss
+      after its files were damaged on purpose. A hunt (a series of random runs) is inconclusive if its runs decided too little, or never
+      reached a required situation.
     example: { record: etcd/fault-without-effect, about: The only fault waited for a term that never came. }
     advice:
-    - Read the rest of the first lines. They name the check that could not decide, and the reason.
+    - Read the first lines of the verdict. They name the check that could not decide, and the reason.
     - Change the scenario as [the table of reasons](verdicts.md#inconclusive-runs) says, and run it again. Give [a hunt](hunting.md#the-verdict) more time.
     - If the reason is a stall, stop other work on the machine, or add `--jobs 1`.
   - name: allowed-anomaly
@@ -76,12 +77,11 @@
     limits:
     - In a store that may return stale values, a read still has to return a value that was written before the read ended, and the final
       reads must not be stale.
-    - >-
-      On ZooKeeper and Galera, one more client reads in the store's strongest way, and is never excused for a stale read. So does one on
-      Redis, Valkey and PostgreSQL with `reads: serializable`.
+    - "On ZooKeeper and Galera, an extra client reads at the store's strongest consistency level, and its reads must never be stale. Redis,
+      Valkey and PostgreSQL get such a client with `reads: serializable`."
   - name: linearizable_writes
     meaning: >-
-      A store may return old values, and still has to put its writes into one order. So this check leaves out the reads that may be stale,
+      Even a store that may return stale values has to put its writes into one order. So this check leaves out the reads that may be stale,
       and checks the other operations like [`linearizable`](#linearizable).
     example: { record: nats/lost-updates, about: In NATS 2.9.10 two swaps from the same revision both succeeded. }
     advice:
@@ -115,8 +115,8 @@
     - If Redis has evicted keys by its `maxmemory-policy`, a loss is inconclusive.
   - name: index_order
     meaning: >-
-      Many stores return a log index or a revision with each response. A write is acknowledged with index 1404, and a read that begins later
-      answers from index 1294. The check then fails, even if both concern different keys, so it finds stale state that the values alone hide.
+      Many stores return a log index or a revision with each response. Suppose that a write is acknowledged with index 1404, and a later
+      read returns index 1294. The check fails even if the two use different keys, so it finds stale state that the values alone hide.
     example: { record: etcd/old-reads, about: A leader of etcd 3.4.23 was paused and replaced. It then answered a read from its old state. }
     advice:
     - Run `chaos check RUN --evidence history`. If that finds a violation too, report that proof, because it needs no trust in indexes.
@@ -140,19 +140,18 @@
     limits:
     - After a violation, the history is checked again without the answers that may have been misread. If the violation remains, it is
       reported.
-    - >-
-      These are the answers that `trust_errors` vouches for: a `fail` or `mismatch` that other operations contradict, an `absent` between
-      two reads of the same value, and an `ok` for a compare-and-swap that overwrote a concurrent write without any fault.
-    - >-
-      These stay in doubt even then: a value that does not begin like any that was written, a body that a fault may have cut short, and ten
-      unread writes that a node acknowledged while it was down or paused.
+    - "With `trust_errors`, these answers are trusted: a `fail` or `mismatch` that other operations contradict, an `absent` between two
+      reads of the same value, and an `ok` for a compare-and-swap that overwrote a concurrent write without any fault."
+    - Three things stay in doubt even then. The first is a value that does not begin like any written value. The second is a response body
+      that a fault may have cut short. The third is ten or more writes that a node acknowledged while down or paused, if none was ever read.
     - An error that no rule matches has an unknown outcome. But a rule that takes an error for `ok` looks exactly like a lost write, and the
       verdict can only warn of that.
     - While a client program is broken, an outage is not held against the store.
   - name: watches
     meaning: >-
-      A client watches all keys, and resumes at another node when its stream breaks. The check fails if it misses a change, gets one twice,
-      or gets one that other clients contradict. If it has not received every write by the end of the run, that is a liveness violation.
+      A client watches all keys, and resumes at another node when its stream breaks. The check fails if the client misses a change, gets one
+      twice, or gets one that other clients contradict. If the client has not received every write by the end of the run, that is a liveness
+      violation.
     example:
       record: etcd/early-acknowledgement
       about: A single etcd 3.4.16 acknowledged writes while its sync was stalled. Then the power was cut.
@@ -160,8 +159,8 @@
     - If [`lost_writes`](#lost_writes) has failed too, begin there, because a lost write also contradicts a watch.
     - Otherwise look whether the watch had just moved to another node, and whether that node was installing a snapshot.
     limits:
-    - If the store's manual allows a rollback in the run, watches and scans are checked only up to the first one, because the store may then
-      use an index again.
+    - If the store's manual allows a rollback (a loss of writes in a failover or crash), watches and scans are checked only up to the first
+      rollback of the run, because the store may reuse indexes after it.
     - A watch of all keys that has received nothing at all makes the run inconclusive. For etcd, `prev_kv`, `count` and `version` are not
       checked.
   - name: scans
@@ -199,7 +198,7 @@
   - name: mutual_exclusion
     meaning: >-
       One owner gets a lock for 2 s, and another gets the same lock 1 s later, before the first has released it. Both now believe that they
-      hold it. An owner counts as a holder only for the time in which it can be sure of that.
+      hold it. An owner (a client that got the lock) counts as a holder only while it can be sure that the lock has not expired.
     example: { record: etcd/lease-drift, about: The clock of etcd's leader ran three times as fast. Its manual allows the result. }
     advice:
     - Look for a clock fault or a failover between the two grants. Many stores allow a second holder then.
@@ -207,15 +206,14 @@
     limits:
     - An owner holds a lock from the grant until one TTL after its request, less a margin of 1 % and 10 ms, or until it begins the release.
       A request with an unknown outcome gives it nothing.
-    - >-
-      If the store allows `early-expiry`, a second holder is excused when the TTL was over by a clock that a fault has put forward. If it
-      allows `lost-writes`, a rollback between the two grants excuses it. `checks: { mutual_exclusion: true }` forbids both.
-    - The checks of locks are inconclusive with fewer than five grants or five refusals, if five renewals were tried and none succeeded, or
-      if the store's answers stop early.
+    - "If the store allows `early-expiry`, a second holder is excused if the TTL had run out on a clock that a fault had set forward. If it
+      allows `lost-writes`, a rollback between the two grants excuses it. `checks: { mutual_exclusion: true }` forbids both."
+    - The checks of locks are inconclusive if there were fewer than five grants or fewer than five refusals, if five renewals were tried and
+      none succeeded, or if the store stopped answering requests for locks early in the run.
   - name: fencing_tokens
     meaning: >-
-      A resource refuses a holder whose token is lower than one that it has seen. That protects it only if tokens grow. The check fails if a
-      grant has no greater token than one that was complete before it was requested.
+      A resource refuses a holder whose token is lower than the highest token it has seen. That works only if tokens increase. So if grant A
+      completed before grant B was requested, the check fails unless B has the greater token.
     example:
       record: etcd/locks-and-transactions
       alter: { file: locks.jsonl, from: '"token":', to: '"token":99' }
@@ -233,15 +231,15 @@
     limits:
     - A lock has to be free once its last TTL and the store's `grace` are over. Only time with a quorum counts, and after an election the
       lock gets two TTLs again.
-    - Only a refusal of the lock can miss the deadline; errors and timeouts never do. A request with an unknown outcome may take effect
-      later, and so explain a refusal.
-    - If the store allows `late-expiry`, a miss is excused by as much as a fault has put a clock back.
+    - Only a refusal of the lock counts as a missed deadline; errors and timeouts never do. A request with an unknown outcome may take
+      effect later, and so explain a refusal.
+    - If the store allows `late-expiry`, a lock may be late by as much as a fault has set a clock back.
     - The check is inconclusive unless some lock was abandoned and then granted again.
   - name: isolation
     meaning: >-
-      Two transactions each read a list that the other appends to, and neither sees the other's append. Each must then come before the other,
-      so no serial order exists. The check finds such cycles, and names the anomaly. One that the store's isolation level permits is an
-      allowed anomaly.
+      Two transactions each read a list that the other appends to, and neither sees the other's append. Each must then come before the
+      other, so no serial order exists. The check finds such cycles, and names the anomaly. If the store's isolation level permits that
+      anomaly, it is an allowed anomaly.
     example: { record: postgres/write-skew, about: PostgreSQL ran at an isolation level that permits write skew. }
     advice:
     - Open the report, which draws the transactions of the cycle and the dependencies between them.
@@ -249,7 +247,7 @@
     limits:
     - A rollback that the store's manual allows may drop transactions, but only whole ones.
     - PostgreSQL does not promise real-time order, so a stale read is an allowed anomaly unless you demand `strict-serializable`.
-    - The check is inconclusive with too few commits, if writing transactions stop early, or if none overlapped on a key.
+    - The check is inconclusive if too few transactions committed, if writing ones stopped committing early, or if none overlapped on a key.
   - name: lost_appends
     meaning: >-
       A transaction appends to a list and commits, and at the end the list lacks that element. Weak models of isolation do not forbid this,
@@ -271,8 +269,8 @@
     - For your own store, make sure that `status` returns the role and the term of the same moment.
     limits:
     - A poll may miss a leader that lasts only briefly.
-    - The `status` of a store file may be wrong. So two leaders are inconclusive if they show before any fault, if the term never changes,
-      or if the reported term only lags behind the role.
+    - The `status` of a store file may be wrong. So two leaders in one term are inconclusive if they appear before any fault, if the term
+      never changes, or if the reported term seems to lag behind the reported role.
   - name: log_matching
     meaning: >-
       Two nodes have an entry with the same index and term, but differ at an earlier index. A follower has then accepted entries without
@@ -332,34 +330,37 @@
       that the run was stopped, and why.
     example: { record: etcd/old-reads, about: A leader of etcd 3.4.23 was paused and replaced. It then answered a read from its old state. }
     advice:
-    - Look up the check that its sentence names, or the other one that has failed. The data and logs of the nodes are in `nodes` of the run folder.
+    - Look up the check that the message names, or else the other check that has failed. The data and logs of the nodes are in `nodes` of
+      the run folder.
     - To see what else would have gone wrong, repeat the run with `--keep-going`.
     limits:
-    - A finding that a guarantee, damaged files or a wrong adapter may explain does not stop the run. It is judged at the end.
-    - No run stops with less than `--evidence all`. The nodes of a cluster that was running already are not paused.
+    - A finding does not stop the run if the store's guarantees may allow it, or if damaged files or a misread answer may explain it. Such a
+      finding is judged at the end.
+    - A run stops early only with `--evidence all`. The nodes of a cluster that was running already are not paused.
 
 - heading: Liveness
   sections:
   - name: no_crashes
     meaning: >-
       A node is killed, and at its restart it exits with an error. The check also fails if a node exits while it runs, or does not get ready
-      in time. An exit after a disk error, or after the removal of that member, is allowed if the node has only given up.
+      in time. A node may exit on purpose after a disk error or after its removal from the cluster, but it must not crash.
     example: { record: zookeeper/empty-log, about: A follower of ZooKeeper 3.8.0 was killed just after it had created a log file. }
     advice:
-    - Read the last words of the node in the verdict. Its whole log is `nodes/NAME/log` in the run folder.
+    - Read the node's last log lines in the verdict. Its whole log is `nodes/NAME/log` in the run folder.
     - If the node was only slow to start, raise `node.starts_within` in the store file.
     limits:
-    - A node that starts too late is inconclusive instead if the machine stalled for a tenth of that start.
+    - If a node starts too late, but the machine stalled for a tenth of the time that the start took, the check is inconclusive.
     - A node that refuses to start on files that a fault has damaged has not crashed. The run repairs its files.
   - name: crash_states
     meaning: >-
       During the run, the files of a node are copied at many moments, each with what was not synced yet. Afterwards the node is started on
-      these [crash states](fault-models.md). If it does not start, that is a liveness violation. If a single node has lost an acknowledged
-      write, that is a violation.
+      these [crash states](fault-models.md). If it does not start, that is a liveness violation. If a one-node cluster has lost an
+      acknowledged write, that is a violation.
     example: { record: etcd/first-start-cut, about: The power was cut during the first start of etcd 3.7.5. }
     advice:
     - Repeat it with the `chaos replay` command in the verdict, which depends on no timing.
-    - Start the store by hand on a copy of `crash-states/N/data` in the run folder. The verdict names the undone change that matters, if the run has found it.
+    - Start the store by hand on a copy of `crash-states/N/data` in the run folder. If the run has found out which lost unsynced change
+      causes the failure, the verdict names it.
   - name: recovers_within
     meaning: >-
       The leader is killed, and the two other nodes can reach each other. If no write is acknowledged within the deadline, the check fails,
@@ -377,7 +378,7 @@
       missed deadline may be inconclusive.
     - A store file can demand less under `episodes`, with `survives_delays`, `survives_slow_disks`, `survives_total_outages` and
       `settle_time`.
-    - With shards, each key has to be served by itself.
+    - In a sharded store, the deadline applies to each key separately.
   - name: serves_clients
     meaning: >-
       Writes succeed again after an election, but every read hangs. The check fails if one kind of request gets no answer from any node for
@@ -387,15 +388,15 @@
     - If `recovers_within` has failed too, begin there. Otherwise look at what this kind of request waits for in the store.
     - If the store was only slow, raise `recovers_within`.
     limits:
-    - Reads, each kind of write, transactions, requests for locks, scans, watches and sessions are each a kind of request. Most get two of
-      their timeouts beyond the deadline.
-    - Scans, watches and sessions are due only while no fault affects a node. Transactions are due only if their clients can reach the
-      leader.
+    - The kinds of requests are reads, each kind of write, transactions, requests for locks, scans, watches and sessions. For most kinds,
+      the deadline is extended by twice the clients' timeout.
+    - Scans, watches and sessions have to be served only while no node is affected by a fault, and transactions only if their clients can
+      reach the leader.
     - If injected delays exceed a sixteenth of the timeout of a transaction or of a request for a lock, a missed deadline is inconclusive.
   - name: nodes_serve
     meaning: >-
-      The cluster works, but the clients of n3 get no answers, although no fault affects n3 any more. Each node has to go on giving the kinds
-      of answers that all nodes gave before the first fault. The deadline is that of [`recovers_within`](#recovers_within).
+      The cluster works, but the clients of n3 get no answers, although no fault affects n3 any more. Each node has to keep serving the
+      kinds of requests that all nodes served before the first fault. The deadline is that of [`recovers_within`](#recovers_within).
     example: { record: postgres/clock-jump, about: The clock of a primary of PostgreSQL jumped. It was then replaced but not demoted. }
     advice:
     - Read the log of the node that the verdict names, from the end of its last fault on.
@@ -414,17 +415,15 @@
     - If the node was only slow, raise `converges` under `checks` in the scenario. For the write after the load, a built-in store has 15 s,
       which no setting changes.
     limits:
-    - >-
-      `checks.services` says how much is asked, and the detail of this check names what was left out. These requests write the key
-      `whitewater-services`.
+    - "`checks.services` says which services are requested, and the check's message names those that were left out. These requests write the
+      key `whitewater-services`."
     - >-
       No node is asked for its services with `recovers_within: false`, or if the store shards its keys. A node that may hold damaged files
       is left out.
-    - >-
-      A restart may cure a node that can no longer lead, and so hide the bug. `services: before-restarts` also asks before each episode that
-      may restart nodes. Use it only for some runs, because it keeps logs and terms short, which hides other bugs.
-    - For the write after the load, your own store has `recovers_within`, and at least 15 s. If its file assumes `exact-samples`, it has 15
-      s.
+    - "A restart may cure a node that can no longer lead, and so hide the bug. With `services: before-restarts`, nodes are also asked before
+      each episode that may restart them. Use that only for some runs: it keeps logs and terms short, which hides other bugs."
+    - For your own store, the deadline of the write after the load is `recovers_within`, but at least 15 s. If the store file assumes
+      `exact-samples`, that deadline is always 15 s.
   - name: requests_finish
     meaning: >-
       A fault asks the store to add a member, and the change neither succeeds nor ends within the deadline, although the nodes that it needs
@@ -441,14 +440,14 @@
     - Read the evidence of that fault in the report, which has the store's last answer. An earlier request may still block this one.
     - If the store was only slow, raise `recovers_within` or `converges`.
     limits:
-    - Stores other than the reference store have to change their members only while no fault affects a node, and get `recovers_within` more
-      time for it.
+    - Except in the reference store, a membership change has to make progress only while no fault affects a node, and its deadline is
+      extended by `recovers_within`.
     - If no request of its kind has succeeded in the run, the command in the store file may be wrong. The check is then inconclusive, unless
       the file assumes `correct-adapter`.
   - name: catches_up
     meaning: >-
-      A follower returns from a partition, and stays at its old index while the load goes on. Clients may notice nothing, but the cluster now
-      tolerates one failure fewer. The check also fails if two nodes go on leading a store that may roll data back.
+      A follower returns from a partition, and stays at its old index while the load goes on. Clients may notice nothing, but the cluster
+      now tolerates one failure fewer. In a store that may roll data back, the check also fails if two nodes both stay leader.
     example: { record: postgres/slow-start, about: Patroni exited at its start. Its node never caught up. }
     advice:
     - Read the logs of that node and of the leader, and look for a transfer of a snapshot that fails or never begins.
@@ -490,9 +489,9 @@
       and final reads do not count.
     - Response time counts from the scheduled start of an operation. In a closed loop and in groups of clients, it counts from the first
       attempt, so an outage slows down only the few operations that are open.
-    - A limit needs ten operations beyond its percentile, so `p99` needs 1,000. The check is also inconclusive if the load generator or a
-      stall of the machine explains the slow responses.
-    - In the simulator, the times are those of its model.
+    - A limit can be judged only if ten operations lie above its percentile, so `p99` needs 1,000 operations. The check is also inconclusive
+      if the load generator or a stall of the machine explains the slow responses.
+    - In the simulator, response times are simulated too.
 
 - heading: Whether the run was a test
   sections:
@@ -505,8 +504,8 @@
     - Read the evidence of the fault in the report, and change its target, its time or its length.
     - If some faults are expected to miss, lower `checks.effective_faults`.
     limits:
-    - No share makes up for two or more partitions between nodes of which none took effect. The same holds for each kind of fault that ends
-      or suspends a node.
+    - However low that share is, the run is inconclusive if it had two or more partitions between nodes and none took effect. The same holds
+      for each kind of fault that ends or suspends a node.
   - name: traffic
     meaning: >-
       A run with few operations passes almost any store. So it is inconclusive with fewer than 100 acknowledged operations, with fewer than ten
@@ -559,8 +558,8 @@
     advice: [*replay]
   - name: fresh_reads
     meaning: >-
-      A deposed leader answers a read, while its successor has committed further entries. The check fails even if those entries did not change
-      the key that was read, and so long before a client gets a stale value.
+      A deposed leader answers a read, while its successor has committed further entries. The check fails even if those entries did not
+      change the key that was read. So it finds the bug long before a client gets a stale value.
     example: { bug: M37, scenario: leader-isolated, flags: --rate 100, seed: 1 }
     advice: [*replay]
   - name: true_answers
@@ -577,8 +576,8 @@
     advice: [*replay]
   - name: membership
     meaning: >-
-      A leader begins a change before the previous one is committed, or a node goes on using a configuration whose entry it has removed. Two
-      majorities without a common node may then exist.
+      A leader begins a change before the previous one is committed, or a node keeps using a configuration whose entry it has removed from
+      its log. Two majorities without a common node may then exist.
     example: { bug: M17, scenario: episodes, seed: 2 }
     advice: [*replay]
   - name: log_kept

@@ -22,7 +22,7 @@ const WITHOUT_EXAMPLE: [&str; 2] = ["elections_end", "message_storm"];
 const HEAD: &str = "# Every check
 
 This page says what each verdict and each check means, shows a failure, and says what to do. `chaos explain NAME` prints one of its sections.
-The section of a check begins with what holds if the check passes. `RUN` stands for a run folder, or `latest`.
+Each check's section begins with the property that the check verifies. `RUN` stands for a run folder, or `latest`.
 
 Each example is what `chaos` prints for a recorded run, or for a [planted bug](../../.github/CONTRIBUTING.md#planted-bugs) in the simulator.
 If no such run fails a check, a record was altered, and the example says so.

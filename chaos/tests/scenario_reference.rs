@@ -16,15 +16,15 @@ anchors there.
 const TAIL: &str = "
 ## What is possible where
 
-A scenario runs if its store, its engine and the place of its nodes each offer all that it needs. Otherwise `chaos` refuses it before
-anything starts, with exit code 2, and `chaos validate` tells you so without a run. Defaults and a plain `faults: random` use only what is
-offered.
+A scenario runs only if all that it needs is supported by its store, by its engine (real processes or the simulator), and by the place where
+its nodes run. Otherwise `chaos` refuses it before anything starts, with exit code 2, and `chaos validate` tells you so without a run.
+Defaults and a plain `faults: random` use only what is supported.
 
-* **Operations on files** are what needs the [tracer](fault-models.md) even on `raft`: a fault `on` such an operation, `model: ext4`,
-  `short-write`, and the fields `operations`, `files`, `count` and `evict`.
+* **Operations on files** stands for the features that need the [tracer](fault-models.md) even on `raft`: a fault that waits for a file
+  operation with `on`, `model: ext4`, `short-write`, and the fields `operations`, `files`, `count` and `evict`.
 * **A store file** offers only [what it describes](own-store.md#what-a-pass-leaves-out). The store `command` needs `{data}` among its
   arguments for `power-loss`, `backup-restore` and `disk`.
-* **A store may refuse a fault** that is possible, but would say nothing about it. Such a fault runs only with `--strict`.
+* **A store may refuse a fault** that could be injected, but would prove nothing about that store. Such a fault runs only with `--strict`.
 * **Other hosts** are [SSH hosts, containers and pods](machines.md) in which the run starts the nodes. There, `bit-flip`,
   `misdirected-write`, `transfer` and `snapshot` are for `raft` only, and UDP ports are refused.
 * **External** clusters [are running already](drills.md). They refuse `--node-arg`, and most settings under `with`.
@@ -272,8 +272,8 @@ impl<'a> Page<'a> {
         let others = quoted(names.filter(|name| steps.iter().all(|(step, _)| step != name)));
         self.paragraph(&format!(
             "That is `KIND: {{ … }}`, for any [kind of fault](#faults) except {others}. The fields below take the place of the fault's \
-             timing, `target` and `on`; [Episodes](scenarios.md#episodes) explains them. In its other fields, a duration may be any \
-             [time](#time), and a target any [nodes](#nodes)."
+             timing, `target` and `on`; [Episodes](scenarios.md#episodes) explains them. In the fault's other fields, a duration may be \
+             any [time](#time), and a target may be any [nodes](#nodes)."
         ));
         self.fields(plain, &shared);
     }

@@ -86,11 +86,11 @@ pub enum Operation {
     Remove,
     /// `truncate`, `fallocate`, and `open` with `O_TRUNC`.
     Resize,
-    /// `fsync` and its like, and the end of a write with `O_SYNC` or `O_DSYNC`.
+    /// `fsync` and similar calls, and the end of a write with `O_SYNC` or `O_DSYNC`.
     Sync,
-    /// `write` and its like, but no store into mapped memory.
+    /// `write` and similar calls, but not writes to memory-mapped files.
     Write,
-    /// `read` and its like, but no load from mapped memory.
+    /// `read` and similar calls, but not reads from memory-mapped files.
     Read,
 }
 
@@ -104,10 +104,12 @@ impl fmt::Display for Operation {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub enum Model {
-    /// Like ext4 with its defaults: changes of names and lengths reach the disk in their order, appended data survives as a prefix, and pages are written whole.
+    /// Like ext4 with its defaults: changes to directory entries and file lengths reach the disk in order, a prefix of the appended data
+    /// survives, and pages are written whole.
     #[default]
     Ext4,
-    /// Little more than POSIX promises: only the sync of a directory makes its names durable, and any unsynced sector may be missing.
+    /// Guarantees little more than POSIX does: only the sync of a directory makes its entries durable, and any unsynced sector may be
+    /// missing.
     Posix,
 }
 

@@ -84,7 +84,7 @@ check_names! {
     CrashStates = "crash_states": "A node starts on whatever a power cut could leave of its files, and has its acknowledged writes.",
     DamageNoticed = "damage_noticed": "A node that reads corrupted data reports that.",
     RecoversWithin = "recovers_within": "Writes are acknowledged in time, as long as a majority is up and connected.",
-    ServesAgain = "serves_again": "After the load, the cluster takes a write, and each node shows each service.",
+    ServesAgain = "serves_again": "After the load, the cluster takes a write, and each node provides each service.",
     ServesClients = "serves_clients": "Reads, transactions, locks, scans, watches and sessions get answers in time.",
     NodesServe = "nodes_serve": "Each healthy node answers its own clients in time.",
     RequestsFinish = "requests_finish": "Leadership transfers, snapshots and membership changes finish in time.",

@@ -19,7 +19,7 @@ fields! {
     lasting Bandwidth {
         /// The node whose links are affected.
         target,
-        /// Which of its links: to other nodes, to clients, or all.
+        /// Which of the target's links are hit: those to other nodes, those to clients, or all.
         #[serde(default)]
         links: Spanned<Links>,
         /// Bandwidth of each link in each direction, for all its connections together: 1KB/s to 100MB/s.

@@ -21,8 +21,8 @@ fields! {
     lasting Clock {
         /// The node whose clock is skewed.
         target,
-        /// Sets the wall clock forward or back, by 100ms to 24h: `5s`, `-5s`. On `raft`, it sets the clock of elections, heartbeats and
-        /// leases. The fault needs `jump`, `drift` or both.
+        /// Sets the wall clock forward or back, by 100ms to 24h: `5s`, `-5s`. On `raft`, it moves the clock that times elections,
+        /// heartbeats and leases. The fault needs `jump`, `drift` or both.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         jump: Option<Spanned<Jump>>,
         /// Makes the wall clock and the monotonic clock run faster or slower, from `-90%` to `200%`.

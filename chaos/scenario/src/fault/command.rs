@@ -48,8 +48,8 @@ pub(super) mod listed {
     #[derive(serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
     #[serde(deny_unknown_fields)]
     pub struct Command {
-        /// The program and its arguments; no shell sees them. `{leader.host}`, `{leader.port}`, `{leader.id}`, `{leader.number}` and
-        /// `{leader.ordinal}` stand for the current leader, and the same with `follower` for another node.
+        /// The program and its arguments, which no shell interprets. `{leader.host}`, `{leader.port}`, `{leader.id}`, `{leader.number}` and
+        /// `{leader.ordinal}` stand for the current leader. The same placeholders with `follower` stand for another node.
         pub run: Spanned<Words>,
         /// A program that undoes the fault after `for`. It also runs after an error or an interrupt.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -62,7 +62,7 @@ pub(super) mod listed {
         pub within: Option<Spanned<Span>>,
         /// Start time, from the start of the load.
         pub at: Spanned<Span>,
-        /// Time from the effect until `heal`.
+        /// Time from when the fault takes effect until `heal` is run.
         #[serde(rename = "for", default, skip_serializing_if = "Option::is_none")]
         pub length: Option<Spanned<Span>>,
         /// Repeats the fault: time from one start to the next, without the time that the programs and the recovery take.
@@ -209,8 +209,8 @@ impl Command {
 }
 
 impl Fields for Command {
-    const ABOUT: &'static str = "Runs a program on this machine, such as the call for a failover. A change of leader, a node that stops \
-                                 answering or errors of clients prove its effect.";
+    const ABOUT: &'static str = "Runs a program on this machine, such as one that triggers a failover. The fault counts as effective if \
+                                 the leader changes, a node stops answering, or clients get errors.";
     const HAS_TARGET: bool = false;
     const IS_LASTING: bool = true;
 

@@ -32,7 +32,8 @@ fields! {
         /// The throughput of reads and writes, 1KB/s to 100MB/s. Only for `slow`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         rate: Option<Spanned<ByteRate>>,
-        /// The operations that are hit, instead of those of the effect. With `full`, they fail even if they need no new space.
+        /// The operations that are hit, instead of those that the `effect` hits by default. With `full`, they fail even if they need no new
+        /// space.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         operations: Option<Spanned<Vec<Operation>>>,
         /// The files that are hit; all by default.
@@ -62,20 +63,20 @@ impl super::Fault {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Effect {
-    /// Syncs fail with EIO, on `raft` reads too, and in the simulator any call may. As on Linux, the next sync succeeds without writing the data of the failed
-    /// one. The node may exit, and is then restarted.
+    /// Syncs fail with EIO. On `raft`, reads fail too, and in the simulator any call may fail. As on Linux, the next sync succeeds without
+    /// writing the data of the failed one. The node may exit, and is then restarted.
     IoError,
     /// Files cannot grow (ENOSPC). Writes to space that is already allocated succeed.
     Full,
     /// Syncs do not return.
     Stall,
-    /// Each sync takes longer, and on `raft` each read: by `delay`, and by the time that its bytes take at `rate`.
+    /// Each sync is slowed down by `delay`, plus the time that its bytes take at `rate`. On `raft`, so is each read.
     Slow,
     /// Flips one bit in the log or in the newest snapshot. The node is killed, and restarted on the damaged data after `for`.
     BitFlip,
     /// Overwrites one sector of the log with another, as after a misdirected write. Otherwise like `bit-flip`.
     MisdirectedWrite,
-    /// Each write takes only half of its bytes, and returns that number without an error.
+    /// Each write call writes only half of its bytes, and returns that number without an error.
     ShortWrite,
 }
 

@@ -195,7 +195,8 @@ macro_rules! fields {
                 /// The nodes that the fault hits.
                 #[serde(default, skip_serializing_if = "Option::is_none")]
                 target: Option<Spanned<Nodes>>,
-                /// For a fault of links, instead of `target`: two nodes or groups. It hits only the links from one to the other, and back.
+                /// Two nodes or groups, which a network fault can take instead of `target`. The fault then hits only the links between the
+                /// two, in both directions.
                 #[serde(default, skip_serializing_if = "Option::is_none")]
                 between: Option<Spanned<Vec<Nodes>>>,
                 $($(#[$($meta)*])* $field: $type,)*
@@ -211,7 +212,8 @@ macro_rules! fields {
                 /// Once the step could begin, waits for this event or condition. If it does not come, the step is skipped.
                 #[serde(default, skip_serializing_if = "Option::is_none")]
                 on: Option<Spanned<Trigger>>,
-                /// How long the step waits for `on`, or for a leader or successor that it aims at. The default is 5T.
+                /// How long the step waits for the event in `on`, or for the leader or successor that is its target to appear. The default
+                /// is 5T.
                 #[serde(default, skip_serializing_if = "Option::is_none")]
                 within: Option<Spanned<Time>>,
                 /// Delays the start of the step by this time.
@@ -223,8 +225,8 @@ macro_rules! fields {
                 /// Ends the fault early.
                 #[serde(default, skip_serializing_if = "Option::is_none")]
                 until: Option<Spanned<Trigger>>,
-                /// After `for` or `until`, the fault stays until the cluster serves in spite of it, or has missed its deadline. It does not
-                /// if no majority is available.
+                /// Extends the fault beyond `for` or `until`, until the cluster serves requests in spite of it or has missed its deadline
+                /// for recovery. The fault is not extended if no majority is available.
                 #[serde(default, skip_serializing_if = "std::ops::Not::not")]
                 hold: bool,
             }

@@ -19,7 +19,7 @@ fields! {
     lasting Latency {
         /// The node whose links are affected.
         target,
-        /// Which of its links: to other nodes, to clients, or all.
+        /// Which of the target's links are hit: those to other nodes, those to clients, or all.
         #[serde(default)]
         links: Spanned<Links>,
         /// Extra latency in each direction, at least 1ms.

@@ -16,7 +16,7 @@ fields! {
     lasting LimitData {
         /// The node whose links are affected.
         target,
-        /// Which of its links: to other nodes, to clients, or all.
+        /// Which of the target's links are hit: those to other nodes, those to clients, or all.
         #[serde(default)]
         links: Spanned<Links>,
         /// A connection is closed after this many bytes in one direction.

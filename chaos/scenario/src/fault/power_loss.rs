@@ -24,14 +24,14 @@ fields! {
     lasting PowerLoss {
         /// The node that loses power.
         target,
-        /// Whether some unsynced data and names survive. By default, all unsynced data is lost.
+        /// Whether some unsynced data and directory entries survive. By default, all unsynced data is lost.
         #[serde(default)]
         torn: bool,
         /// The file system, which decides what may be lost. The default is `ext4`; on `raft`, it is `posix`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         model: Option<Model>,
         [listed only]
-        /// Waits up to 10 s for this operation of a target. No other fault begins or ends meanwhile.
+        /// Waits up to 10 s for a target to make this file operation, and cuts the power then. No other fault begins or ends meanwhile.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         on: Option<Spanned<FileEvent>>,
     }

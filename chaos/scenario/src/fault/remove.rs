@@ -20,7 +20,8 @@ fields! {
     lasting Remove {
         /// The member to remove.
         target,
-        /// The node that gets the one request, whether it leads or not. Without it, the leader is asked until the member is gone.
+        /// Sends the request for the removal only once, to this node, whether it is the leader or not. By default, the leader is asked
+        /// repeatedly until the member is gone.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         via: Option<Spanned<Nodes>>,
     }

@@ -26,7 +26,7 @@ fields! {
     lasting Slice {
         /// The node whose links are affected.
         target,
-        /// Which of its links: to other nodes, to clients, or all.
+        /// Which of the target's links are hit: those to other nodes, those to clients, or all.
         #[serde(default)]
         links: Spanned<Links>,
         /// Average size of a piece in bytes, 1 to 16,384; sizes vary by half of this.

@@ -20,7 +20,7 @@ fields! {
     lasting SlowClose {
         /// The node whose links are affected.
         target,
-        /// Which of its links: to other nodes, to clients, or all.
+        /// Which of the target's links are hit: those to other nodes, those to clients, or all.
         #[serde(default)]
         links: Spanned<Links>,
         /// How much later the other end learns that a connection was closed, at least 10ms.

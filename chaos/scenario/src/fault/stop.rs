@@ -14,13 +14,14 @@ fields! {
     lasting Stop {
         /// The node to stop.
         target,
-        /// The node comes back with these settings beside those under `with`, and keeps them. `{}` returns to how it has started.
+        /// The node comes back with these settings in addition to those under `with`, and keeps them. `{}` restores its original settings.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         settings: Option<Spanned<Changes>>,
         /// The node comes back with the programs in this directory, such as those of another release.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         programs: Option<Spanned<String>>,
-        /// Instead of these two: `new` for what `--upgrade-to` and `--upgrade-with` name, `old` for a rollback.
+        /// Instead of `programs` and `settings`: `new` for the release that `--upgrade-to` and `--upgrade-with` name, or `old` for a
+        /// rollback.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         release: Option<Spanned<Release>>,
     }

@@ -19,7 +19,7 @@ use crate::syntax::{At, Time};
 /// The number of keys that `hot` stands for.
 const HOT_KEYS: u32 = 2;
 
-/// Clients that do the same. Each group has a pool of clients, or one for each node, and no pool waits for another.
+/// Clients that behave alike. A group has one pool of clients, or with `at: each-node` one pool for each node. No pool waits for another.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Group {
@@ -34,14 +34,14 @@ pub struct Group {
     /// Number of clients in each pool.
     #[serde(default = "default_clients")]
     pub clients: Spanned<u32>,
-    /// The most operations per second of each pool. While all its clients are busy, nothing queues up.
+    /// The maximum number of operations per second of each pool. While all clients of a pool are busy, no operations queue up.
     #[serde(default = "default_rate")]
     pub rate: Spanned<Rate>,
     /// How long a client waits for a response. The default is the `timeout` of the workload.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout: Option<Spanned<Time>>,
-    /// The most attempts after the first, redirects included. By default, a client that is pinned to a node makes none, and others as
-    /// many as the timeout allows.
+    /// The maximum number of retries, redirects included. By default, a client that is pinned to a node does not retry, and other clients
+    /// retry until the timeout.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retries: Option<u32>,
 }
@@ -214,7 +214,8 @@ impl JsonSchema for GroupKeys {
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         json_schema!({
-            "description": "`hot` is two keys, and a number is so many; groups share them. With `fresh`, each write has a new key, and reads ask for those that were written last.",
+            "description": "`hot` means two keys, and a number means that many keys. The groups share these keys. With `fresh`, each write \
+                has a new key, and reads ask for the keys that were written last.",
             "anyOf": [{ "type": "string", "enum": ["hot", "fresh"] }, { "type": "integer", "minimum": 1 }],
         })
     }

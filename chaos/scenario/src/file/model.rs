@@ -36,28 +36,32 @@ pub struct Scenario {
     /// The operations of the clients.
     #[serde(default)]
     pub workload: Workload,
-    /// How long the load lasts. With `episodes`, the time in which they have to fit: the load ends when they and a quiet phase are over.
+    /// How long the load lasts. With `episodes`, this is the time limit for all of them together: the load ends after the last episode and
+    /// a quiet phase.
     pub duration: Spanned<Span>,
     /// The seed of everything random. By default, each run draws one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
-    /// `T`: how long the store takes to replace a leader. Without it, a run that has times such as `2T` measures it before the load.
+    /// `T`: how long the store takes to replace a leader. If it is not set and the scenario has times such as `2T`, the run measures it
+    /// before the load.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failover_time: Option<Spanned<Span>>,
-    /// How many times as fast as real time the clocks of all nodes run, from 1 to 10. That shortens the timeouts of a store that has no
-    /// setting for them. It is no fault, and the times of the scenario stay real. The default is 1.
+    /// Speeds up the clocks of all nodes by this factor, from 1 to 10. That shortens the timeouts of a store that has no setting for them.
+    /// It does not count as a fault, and the times in the scenario are still real time. The default is 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_rate: Option<Spanned<u32>>,
     /// The faults to inject.
     #[serde(default)]
     pub faults: Faults,
-    /// Faults that are in force during all episodes, or without any during the whole load.
+    /// Faults that stay in force throughout the episodes. In a scenario without episodes, they last for the whole load.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub background: Vec<Spanned<Step>>,
-    /// Short chains of related faults. They run one after the other, beside `faults`, as far as they fit into `duration`.
+    /// Short chains of related faults. They run one after the other, in addition to `faults`. An episode that does not fit into `duration`
+    /// is not started.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub episodes: Vec<Episode>,
-    /// Keeps what a power cut could leave of the data of each node at each new crash point, and starts the node on that after the run.
+    /// Collects crash states during the load, and starts each node on its own crash states afterwards. A crash state is what a power cut at
+    /// some file operation could leave of a node's data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash_states: Option<Spanned<super::CrashStates>>,
     /// What the run must satisfy.
@@ -93,7 +97,8 @@ pub struct Cluster {
     /// and `etcd` are written without their dashes.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub with: BTreeMap<String, Spanned<Setting>>,
-    /// A running cluster instead of a new one, by a URL such as `rediss://:{env.PASSWORD}@cache:6379`. It decides `nodes` and `target`.
+    /// The URL of a running cluster to test instead of a new one, such as `rediss://:{env.PASSWORD}@cache:6379`. The URL determines `nodes`
+    /// and `target`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub url: Option<Spanned<String>>,
     /// The certificates and the login for `url` that the command line names.
@@ -124,8 +129,8 @@ with_list!(with_fields_of_workloads! {
         pub mix: Spanned<Mix>,
         /// Number of keys.
         pub keys: Spanned<u32>,
-        /// The share of the puts that go to a new key each, beside those `keys`. Nothing overwrites them, so the final reads find every one
-        /// that is lost. By default there are none.
+        /// The share of the puts that each write a new key, in addition to the keys that `keys` counts. Nothing overwrites such a key, so
+        /// the final reads after the load notice every such put that is lost. By default there are none.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub fresh_keys: Option<Spanned<Share>>,
         /// Number of clients.
@@ -141,15 +146,15 @@ with_list!(with_fields_of_workloads! {
         /// Groups of clients, which may be pinned to nodes. They replace `mix`, `keys`, `fresh_keys`, `clients`, `rate` and `closed`.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         pub groups: Vec<Group>,
-        /// Size of a value in bytes, 16 to 1,000,000. None is shorter than its header, of about 24.
+        /// Size of a value in bytes, 16 to 1,000,000. A value is never shorter than its header, which takes about 24 bytes.
         pub value_size: Spanned<u32>,
-        /// Size of the keys of the load in bytes, from 32 to 4,096: their numbers get leading zeros. By default they are as short as possible.
+        /// Size of the keys of the load in bytes, from 32 to 4,096. The number in a key is padded with leading zeros to reach this size. By
+        /// default, keys are as short as possible.
         pub key_size: Option<Spanned<u32>>,
-        /// How long a client waits for a response before it records the outcome as unknown. Those of locks and transactions wait as
-        /// long as any of the `groups`.
+        /// How long a client waits for a response before it records the outcome as unknown. Clients of locks and transactions use the
+        /// longest of this timeout and the timeouts of the `groups`.
         pub timeout: Spanned<Span>,
-        /// Consistency of reads. The checks report stale ones, whatever is set here. The final read of every key is always
-        /// linearizable.
+        /// Consistency of reads. The checks report stale reads, whatever is set here. The final read of every key is always linearizable.
         pub reads: Reads,
         /// Number of auxiliary clients that watch all keys. Only `raft` and `etcd` support them.
         pub watches: Spanned<u32>,
@@ -157,16 +162,17 @@ with_list!(with_fields_of_workloads! {
         pub scans: Spanned<u32>,
         /// Number of auxiliary clients that write in sessions and retry unanswered requests. Only `raft` supports them.
         pub sessions: Spanned<u32>,
-        /// Whether an operator lists the members, asks for what must be refused, and adds, moves and removes learners that never start. Only
-        /// `raft` supports it. The default is `true` in the simulator, and `false` on processes.
+        /// Whether one more client acts as an operator. It lists the members, and sends requests that the store must refuse. It also adds,
+        /// moves and removes learners, which are never started. Only `raft` supports it. The default is `true` in the simulator, and
+        /// `false` on processes.
         pub operator: Option<Spanned<bool>>,
-        /// Whether the seed gives simulated nodes small limits, interrupts some of their starts, and may send them the load in batches. Real
-        /// processes stay as they are. The default is `false`.
+        /// Whether the simulator varies its nodes, based on the seed: it gives them small limits (such as the maximum number of sessions),
+        /// interrupts some of their starts, and may send them the load in batches. Real processes are not affected. The default is `false`.
         pub vary_nodes: Option<bool>,
-        /// How the auxiliary clients choose the arguments of their requests. The default is `fixed`.
+        /// How the auxiliary clients (`scans`, `sessions` and `watches`) choose the arguments of their requests. The default is `fixed`.
         pub arguments: Option<Arguments>,
-        /// The mean time between two requests of each of the store file's `chores`, such as `2T`. Each goes to a random node, whatever
-        /// faults are in force. By default, none is sent.
+        /// How often each of the store file's `chores` (maintenance requests such as a compaction) is sent: the mean interval, such as
+        /// `2T`. Each request goes to a random node, whatever faults are in force. By default, none is sent.
         pub chores: Option<Spanned<crate::syntax::Time>>,
     }
 
@@ -205,7 +211,7 @@ pub enum Arguments {
     Fixed,
     /// Prefixes, start indexes, ranges, limits, retries and timeouts are drawn up to the limits of the API.
     Varied,
-    /// Also the options that etcd has for a watch: requests for progress, previous values, and further watches on its stream.
+    /// Like `varied`, and also uses etcd's options for a watch: progress requests, previous values, and further watches on the same stream.
     All,
 }
 
@@ -241,30 +247,35 @@ pub struct Checks {
     /// While a majority of the nodes is available, also during a fault, a write succeeds within this time. The default depends on the store
     /// and on the episodes: see the page "Read a verdict".
     pub recovers_within: Within,
-    /// What each node has to show when the suite asks it. The default is `all`, or `clients` for a store file without `correct-adapter`.
+    /// The services that each node has to provide when `chaos` probes it. The default is `all`, or `clients` for a store file that does not
+    /// assume `correct-adapter`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub services: Option<super::Services>,
     /// Limits on response times. By default there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub latency: Option<Spanned<LatencyLimits>>,
-    /// No lock has two holders at once. It is on with `workload.locks`; writing `true` demands it.
+    /// No lock has two holders at once. Checked by default with `workload.locks`. An explicit `true` demands it, whatever the store's
+    /// documentation allows.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mutual_exclusion: Option<Spanned<bool>>,
-    /// The fencing tokens of a lock grow. It is on with `workload.locks`; writing `true` demands it.
+    /// The fencing tokens of a lock increase. Checked by default with `workload.locks`. An explicit `true` demands it, whatever the store's
+    /// documentation allows.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fencing_tokens: Option<Spanned<bool>>,
-    /// A lock is free again in time. It is on with `workload.locks`; writing `true` demands it.
+    /// A lock is free again in time. Checked by default with `workload.locks`. An explicit `true` demands it, whatever the store's
+    /// documentation allows.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lock_expiry: Option<Spanned<bool>>,
-    /// The model that `workload.transactions` are held to, instead of the one that the store promises. What it allows is no anomaly then.
+    /// The model that `workload.transactions` are held to, instead of the one that the store promises. Whatever this model allows does not
+    /// count as an anomaly.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub isolation: Option<Spanned<IsolationModel>>,
     /// With fewer acknowledged operations, the run is inconclusive. The default is 100.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_acknowledged: Option<u64>,
-    /// The share of faults that must show an effect; with less, the run is inconclusive. The default is 100 %, or 70 %
-    /// for random faults and 40 % for drawn episodes, which are drawn without knowing the state of the cluster. With any share, a kind
-    /// of fault that cuts off, ends or suspends nodes has to show an effect once if it was injected twice.
+    /// The share of faults that must show an effect; with less, the run is inconclusive. The default is 100 %. It is 70 % for random faults
+    /// and 40 % for drawn episodes, because both are drawn without knowing the state of the cluster. Whatever the share, a kind of fault
+    /// that cuts off, ends or suspends nodes has to show an effect at least once if it was injected twice or more.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub effective_faults: Option<Share>,
 }

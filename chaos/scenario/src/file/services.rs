@@ -12,17 +12,17 @@ use crate::probes::ProbePlan;
 use crate::store::{Assumption, Capability};
 use crate::syntax::Within;
 
-/// What each node has to show when the suite asks it.
+/// The services that each node has to provide when `chaos` probes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Services {
     /// Not checked.
     None,
-    /// After the last healing: reads, writes, scans, watches and sessions.
+    /// Reads, writes, scans, watches and sessions, probed after the last fault is healed.
     Clients,
-    /// Also a snapshot, and leading.
+    /// Like `clients`, and the node also has to take a snapshot and to take over as the leader.
     All,
-    /// All that, and also before each episode that may restart the node.
+    /// Like `all`, and the node is also probed before each episode that may restart it.
     BeforeRestarts,
 }
 

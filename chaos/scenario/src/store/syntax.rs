@@ -212,7 +212,7 @@ impl JsonSchema for Store {
                 "type": "string",
                 "pattern": r"/|\.[yY][aA]?[mM][lL]$",
                 "examples": [SOME_FILE],
-                "description": "The store that a store file describes, by its path from the scenario.",
+                "description": "The path of a store file, relative to the scenario. That file describes the store.",
             }),
             entry(
                 RECORDED,

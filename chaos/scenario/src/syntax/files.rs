@@ -25,7 +25,7 @@ impl TryFrom<String> for FilePattern {
     }
 }
 
-/// An operation of a node on one of its files. The node's disk stands still from then until the fault is injected.
+/// An operation of a node on one of its files. The node's disk is frozen from that operation until the fault is injected.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "Written", into = "Written")]
 pub struct FileEvent {
@@ -46,13 +46,13 @@ struct Written {
     /// The node is about to make this operation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     before: Option<Operation>,
-    /// Instead of `before`: this operation has succeeded, and has not returned yet.
+    /// The node has made this operation successfully, but the call has not returned yet. Use it instead of `before`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     after: Option<Operation>,
     /// The files that count; all by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     files: Option<FilePattern>,
-    /// How many such operations pass first.
+    /// How many matching operations are let through first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     skip: Option<u32>,
 }

@@ -14,7 +14,7 @@ pub enum Shape {
     /// All links between the target, a `minority` or `majority`, and the other nodes. Clients can still reach both
     /// sides.
     Split,
-    /// Each node can reach a majority, but no two nodes the same one. Needs at least four nodes.
+    /// Each node can reach a majority, but no two nodes reach the same majority. Needs at least four nodes.
     Ring,
     /// Two halves that have one node in common. Needs at least three nodes.
     Bridge,

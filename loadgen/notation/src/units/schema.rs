@@ -38,7 +38,8 @@ impl JsonSchema for Within {
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         json_schema!({
-            "description": "A deadline such as 10s; true for ten seconds, false for none. A run on a store other than `raft` can measure it: `measured`, or `adaptive` if the faults are to wait for the store too.",
+            "description": "A deadline such as 10s; true for ten seconds, false for none. On a store other than `raft`, `measured` lets \
+                the run measure the deadline. `adaptive` does the same, and also delays the faults to give the store time to recover.",
             "anyOf": [{ "type": "boolean" }, generator.subschema_for::<Span>(), { "enum": ["measured", "adaptive"] }],
         })
     }

@@ -17,7 +17,7 @@ pub enum Occurrence {
     Restart,
     /// A node is sent a snapshot, or has taken one on request.
     Snapshot,
-    /// A node has joined the cluster, got its vote, or was removed.
+    /// A node has joined the cluster, has become a voter, or was removed.
     Membership,
 }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::syntax::{Spanned, Time};
 
-/// Another shape of the load, from some time before the steps of an episode until some time after them.
+/// A change of the load, from some time before the steps of an episode until some time after them.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Load")]
@@ -19,16 +19,17 @@ pub struct Load {
     /// Multiplies the read rate of every group, by 0 to 100. The default is 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reads: Option<Spanned<f64>>,
-    /// The size of the first values in bytes, up to 1,048,576. The others keep the `value_size` of the workload.
+    /// The size in bytes of the first values that the changed load writes, up to 1,048,576. Later values keep the `value_size` of the
+    /// workload.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value_size: Option<Spanned<u32>>,
-    /// How many values have that size. The default is 1. One that a node refuses does not count.
+    /// How many values have the size in `value_size`. The default is 1. A value that a node refuses does not count.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub values: Option<Spanned<u32>>,
-    /// How long the load has this shape before the roles are bound and the steps begin. The default is no time.
+    /// How long the changed load runs before the roles are assigned and the steps begin. The default is zero.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<Spanned<Time>>,
-    /// How long it keeps this shape after the last step. The default is no time.
+    /// How long the load stays changed after the last step. The default is zero.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<Spanned<Time>>,
 }

@@ -34,29 +34,31 @@ pub(crate) use self::trigger::Trigger;
 /// An election that needs several rounds fits into this.
 const WITHIN_DEFAULT: Time = Time::Relative(5_000);
 
-/// A short chain of related faults. It waits until every node serves, binds its roles, runs its steps, and heals.
+/// A short chain of related faults. An episode waits until every node serves requests, assigns its `roles` to nodes, runs its steps, and
+/// heals its faults.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Episode {
     /// The name of the episode in reports: lower-case letters, digits and hyphens. Several episodes may share a name.
     pub name: Spanned<String>,
-    /// Names for nodes and groups, such as `old: leader` or `both: [a, b]`. They are bound once, when the episode begins. With
-    /// `a: previous.target`, it follows up on the node that the episode before hit last.
+    /// Names for nodes and groups, such as `old: leader` or `both: [a, b]`. They are assigned once, when the episode begins. `a:
+    /// previous.target` names the node that the previous episode hit last.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub roles: BTreeMap<String, Spanned<Nodes>>,
     /// The faults. A step begins with the episode, unless it refers to an earlier one.
     pub steps: Vec<Spanned<Step>>,
-    /// Another shape of the load around the steps: other rates, down to none, or large values. It needs `workload.groups`.
+    /// Changes the load before, during and after the steps: other rates, down to zero, or large values. It needs `workload.groups`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub load: Option<Spanned<Load>>,
-    /// Whether the episode waits until every node serves. If not, it hits the recovery from the episode before.
+    /// Whether the episode waits until every node serves requests. If not, it begins while the cluster is recovering from the previous
+    /// episode.
     #[serde(default = "yes", skip_serializing_if = "Clone::clone")]
     pub wait: bool,
     /// How often the episode runs in a row, each time with new roles. The default is once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub times: Option<Spanned<u32>>,
-    /// With the seed of the run, decides the episode's random choices. By default, its name and the number of earlier episodes with that
-    /// name do.
+    /// This number and the seed of the run determine the episode's random choices. By default, the episode's name and the number of earlier
+    /// episodes with that name are used in its place.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stream: Option<u32>,
 }

@@ -187,7 +187,10 @@ impl JsonSchema for Nodes {
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         json_schema!({
-            "description": "Nodes in an episode: a role; a target such as `leader` or `n2`; `successor`, the next leader; `rest`, the nodes without a role of their own; `source`, the node of the event in `on`; in `roles`, `previous.target`, the node that the episode before hit last, or `previous.` and one of its roles; or a list of these.",
+            "description": "Nodes in an episode: a role, a target such as `leader` or `n2`, a predefined name, or a list of these. The \
+                predefined names are `successor` (the next leader), `rest` (the nodes without a role of their own) and `source` (the node \
+                at which the event in `on` happened). In `roles`, you can also write `previous.target` for the node that the previous \
+                episode hit last, or `previous.ROLE` for one of that episode's roles.",
             "anyOf": [{ "type": "string" }, { "type": "array", "minItems": 1, "items": { "type": "string" } }],
         })
     }

@@ -84,7 +84,8 @@ impl JsonSchema for Trigger {
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         json_schema!({
-            "description": "An [event](#occurrence) such as `election`, one at certain nodes such as `restart of a`, a [condition](#condition), or for `on`, an [operation on a file](#file-event).",
+            "description": "An [event](#occurrence) such as `election`, an event at certain nodes such as `restart of a`, or a \
+                [condition](#condition). `on` also takes an [operation on a file](#file-event).",
             "anyOf": [
                 generator.subschema_for::<Occurrence>(),
                 { "type": "string", "pattern": r"^\s*[a-z]+\s+of\s+[a-z0-9-]+\s*$" },

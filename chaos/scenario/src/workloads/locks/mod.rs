@@ -48,10 +48,11 @@ pub struct Locks {
     ttl: Option<Spanned<Span>>,
     /// How long a client holds a lock before it releases it; less than `ttl`.
     hold: Spanned<Span>,
-    /// The share of the grants that have to expire. Every second one is released late, after 1.5 TTLs.
+    /// The share of the granted locks that their holders abandon, so that they have to expire. Half of these holders come back after 1.5
+    /// TTLs, and release the lock late.
     abandon: Share,
-    /// The share of the other grants that are renewed four times, and so outlive their TTL. The default is 10% in a store with `renewals`,
-    /// if `abandon` is above 0% and the run lasts three TTLs.
+    /// Of the locks that are not abandoned, the share that is renewed four times, and so outlives its TTL. The default is 10% in a store
+    /// with `renewals`, if `abandon` is above 0% and the run lasts three TTLs.
     #[serde(skip_serializing_if = "Option::is_none")]
     renew: Option<Spanned<Share>>,
 }

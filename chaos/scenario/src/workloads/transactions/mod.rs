@@ -32,7 +32,7 @@ pub use self::history::Transaction;
 
 const RATE_MAX: f64 = 10_000.0;
 
-/// Clients that run transactions beside the load. Each step appends to the list of a key, or reads that list.
+/// Clients that run transactions beside the load. Each key holds a list, and each step of a transaction appends to one list or reads it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Transactions {
@@ -40,11 +40,12 @@ pub struct Transactions {
     clients: Spanned<u32>,
     /// Number of keys in use at a time, 1 to 1,000.
     keys: Spanned<u32>,
-    /// The most steps of a transaction, 1 to 16.
+    /// The maximum number of steps in a transaction, 1 to 16.
     steps: Spanned<u32>,
-    /// The most transactions per second of all clients together, 1/s to 10,000/s. A client that is still busy starts none.
+    /// The maximum number of transactions per second of all clients together, 1/s to 10,000/s. A client that is still busy starts none.
     rate: Spanned<Rate>,
-    /// Where the clients send them. With `any`, the default, each looks for a node that commits, and now and then tries another.
+    /// Where the clients send their transactions. With `any`, the default, each client looks for a node that commits, and now and then
+    /// tries another node.
     pub at: Spanned<At>,
 }
 
