@@ -18,13 +18,14 @@ pub const BUILTIN_CLIENTS: &[&str] =
 pub struct Client {
     /// HTTP requests, with rules for their responses.
     pub http: Option<Spanned<Requests>>,
-    /// Calls of gRPC, with the same rules.
+    /// gRPC calls, with the same kind of rules as for `http`.
     pub grpc: Option<Spanned<Requests>>,
     /// A program that reads requests and writes answers as JSON lines.
     pub command: Option<Command>,
     /// The name of a store whose protocol this one speaks, such as `redis`.
     pub builtin: Option<Spanned<String>>,
-    /// Settings of the built-in client, such as `wait: '{with.replicas}'` for `redis`. An empty one is left out.
+    /// Settings of the built-in client, such as `wait: '{with.replicas}'` for `redis`. A setting with an empty value is not passed to the
+    /// client.
     #[serde(default)]
     pub with: BTreeMap<String, Text>,
     /// What the program or the built-in client can do on this store. For a program, `read` and `write` by default; for a built-in

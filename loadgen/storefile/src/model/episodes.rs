@@ -7,39 +7,42 @@ use serde::Deserialize;
 
 use super::{Spanned, Text};
 
-/// What `faults: { episodes: 3 }` and `chaos hunt` may draw for the store.
+/// What `faults: { episodes: 3 }` and `chaos hunt` may choose at random for this store.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Episodes {
-    /// The sizes that a cluster may have. The default is 3 and 5; each is replaced by the nearest that the top-level `nodes` allows.
+    /// The cluster sizes to choose from; by default, 3 and 5. A size that the top-level field `nodes` does not allow is replaced by the
+    /// nearest size that it allows.
     pub nodes: Vec<u32>,
-    /// Named lists of values for `with`. A run takes one entry of each list, unless the user has given one of its settings. The values
-    /// should make rare paths common, as short timeouts and frequent snapshots do, and must not weaken a guarantee.
+    /// Named lists of alternative settings for `with`. A run picks one entry from each list, but skips a list if the user has given one of
+    /// the settings in that list. The values should make rare code paths common, as short timeouts and frequent snapshots do. They must not
+    /// weaken a guarantee.
     pub settings: BTreeMap<String, Vec<BTreeMap<String, String>>>,
-    /// `false` if the cluster does not form again by itself after a process has ended and no majority was left. An episode that
-    /// ends a process then disturbs only a minority.
+    /// `false` if the cluster does not recover by itself from an outage in which a process ends and no majority is left. An episode that
+    /// ends a process then affects only a minority of the nodes.
     pub survives_total_outages: bool,
     /// `true` if the cluster gives no wrong answer and loses no write when the files of one node are damaged, or restored from a backup.
-    /// Only then is such an answer or loss a violation, and only then does `chaos run` draw damage. A hunt does unless the file refuses `bit-flip`.
+    /// Only then is such an answer or loss a violation, and only then do the episodes that `chaos run` generates damage files. A hunt
+    /// damages files regardless of this field, unless `refuse` lists `bit-flip`.
     pub survives_damage: bool,
-    /// `false` if the store has timeouts that are much shorter than its failover time `T`. No slow links or disks are then drawn as a
-    /// background, and only delays of up to 50 ms have to be harmless, instead of `T`/4.
+    /// `false` if the store has timeouts that are much shorter than its failover time `T`. Generated runs then have no slow links or slow
+    /// disks as background faults. The store also has to tolerate delays of only up to 50 ms, instead of up to `T`/4.
     pub survives_delays: bool,
-    /// `false` if a node syncs each write by itself (no group commit), so that it cannot keep up with a slow disk. Such a node then has
-    /// neither to serve nor to catch up, and no slow disks are drawn as a background.
+    /// `false` if a node syncs each write separately (no group commit), so that it cannot keep up when its disk is slow. A node with a slow
+    /// disk then does not have to serve requests or catch up, and generated runs have no slow disks as background faults.
     pub survives_slow_disks: bool,
-    /// For a store that cannot serve with just any majority, such as one that promotes only its synchronous standby: how long all nodes
-    /// have to be available before it can lose one again. Episodes and the measurement of `T` wait that long, and after a shorter time, no
-    /// failover is due.
+    /// How long all nodes have to be available before the store can tolerate the loss of a node again. Set it if not every majority can
+    /// serve, for example if only the synchronous standby can be promoted. Episodes wait that long, and so does the measurement of the
+    /// failover time `T`. If a node is lost sooner, the store does not have to fail over.
     pub settle_time: Option<Text>,
-    /// For a store without a setting for its timeouts: how many times as fast as real time the clocks of its nodes run in a hunt, from 1
-    /// to 10. Every fifth run keeps the real clock, and finds are tried again on it. The default is 1.
+    /// How many times as fast as real time the clocks of the nodes run in a hunt, from 1 (the default) to 10. Use it if the store's
+    /// timeouts cannot be configured. Every fifth run uses the real clock, and the hunt tries to reproduce each failure on the real clock.
     pub clock_rate: Option<Spanned<u32>>,
-    /// The largest value that the store and its client take, in bytes; also in a swap, which carries two. Some episodes write values up to
-    /// this size. The default is 8,000.
+    /// The largest value that the store and its client accept, in bytes; 8,000 by default. A compare-and-swap with two values of this size
+    /// has to work too. Some episodes write values of up to this size.
     pub value_size_max: u32,
-    /// The longest key that the store and its client take, in bytes. Some runs have keys up to this size, and at most 4,096. By default,
-    /// or below 32, all keys are short.
+    /// The longest key that the store and its client accept, in bytes. Some runs use keys of up to this size, but never more than 4,096
+    /// bytes. If the field is missing or less than 32, all keys are short.
     pub key_size_max: u32,
 }
 

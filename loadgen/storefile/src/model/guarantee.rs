@@ -6,23 +6,24 @@ use notation::yaml::Spanned;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-/// Anomalies that the manual of the store allows. All entries that fit the settings apply.
+/// Anomalies that the manual of the store allows. Every entry whose `when` matches the settings applies.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Guarantee {
-    /// The settings with which this applies; by default, with any.
+    /// The entry applies only if the settings have these values. By default, it always applies.
     #[serde(default)]
     pub when: BTreeMap<String, Spanned<String>>,
     /// The anomalies.
     pub allows: Spanned<Vec<Anomaly>>,
-    /// The cause that a lost write needs; by default, a failover. For an early or late expiry, the fault of a clock; by default, any.
+    /// The event after which the anomaly is allowed. For a lost write, the default is a failover. For an early or late expiry, name a clock
+    /// fault; by default, any clock fault allows it.
     pub after: Option<Spanned<Cause>>,
-    /// The nodes that a `kill`, `power-loss` or `restart` has to hit; by default, any one.
+    /// The nodes that a `kill`, `power-loss` or `restart` has to hit before a lost write is allowed; by default, any one node.
     #[serde(default)]
     pub of: AffectedNodes,
     /// What the manual says, in one sentence, for reports.
     pub says: Option<String>,
-    /// The address of the page that says it.
+    /// The URL of the page of the manual that says so.
     pub source: Spanned<String>,
 }
 
@@ -32,7 +33,7 @@ pub struct Guarantee {
 pub struct Holds {
     /// The guarantee, in one sentence.
     pub says: String,
-    /// The address of the page that says it.
+    /// The URL of the page of the manual that says so.
     pub source: String,
 }
 
@@ -46,17 +47,18 @@ pub enum Anomaly {
     StaleReads,
     /// A compare-and-swap overwrites a concurrent write.
     LostUpdates,
-    /// A write that is not acknowledged may be on only some nodes, so that its value comes and goes.
+    /// An unacknowledged write may reach only some nodes, so that one read returns its value and the next does not.
     PartialWrites,
-    /// Every node takes writes by itself: nodes keep different values for a key, and all other anomalies occur without a fault.
+    /// Every node accepts writes independently. Nodes may keep different values for a key, and all other anomalies may occur without a
+    /// fault.
     Divergence,
-    /// A lock expires before its TTL, as far as a clock has gained time.
+    /// A lock expires before its TTL is over, by at most the time that a clock has gained.
     EarlyExpiry,
-    /// A lock outlasts its TTL, as far as a clock has lost time.
+    /// A lock outlasts its TTL, by at most the time that a clock has lost.
     LateExpiry,
 }
 
-/// What may lose an acknowledged write, or move the expiry of a lock.
+/// An event after which an acknowledged write may be lost, or a lock may expire early or late.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Cause {
@@ -66,7 +68,7 @@ pub enum Cause {
     Kill,
     /// Nodes lose their power.
     PowerLoss,
-    /// Nodes end in any way, also by SIGTERM: the store keeps its data in memory.
+    /// Nodes stop in any way, even by SIGTERM. This is for a store that keeps its data in memory.
     Restart,
     /// A wall clock jumps, or differs from that of another node.
     ClockJump,
@@ -74,7 +76,7 @@ pub enum Cause {
     ClockDrift,
 }
 
-/// The nodes that have to lose a write for the cluster to lose it.
+/// The nodes that a fault has to hit before the cluster may lose a write.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[serde(rename = "Hit")]
@@ -82,7 +84,7 @@ pub enum AffectedNodes {
     /// Any one node.
     #[default]
     Any,
-    /// A node that leads afterwards.
+    /// A node that is the leader after the fault.
     Leader,
     /// A majority of the nodes.
     Majority,

@@ -8,18 +8,18 @@ use record::transaction::Isolation;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
-/// The model of isolation that the store has with some settings. The first entry that fits them applies.
+/// The isolation model that the store promises with certain settings. The first entry whose `when` matches the settings applies.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct IsolationPromise {
-    /// The settings with which this applies; by default, with any.
+    /// The entry applies only if the settings have these values. By default, it always applies.
     #[serde(default)]
     pub when: BTreeMap<String, Spanned<String>>,
     /// The model.
     pub holds: IsolationModel,
     /// What the manual says, in one sentence, for reports.
     pub says: Option<String>,
-    /// The address of the page that says it.
+    /// The URL of the page of the manual that says so.
     pub source: Spanned<String>,
 }
 

@@ -18,11 +18,12 @@ use super::{Command, Ready, Text};
 pub struct Kind {
     /// How many nodes of this kind there are.
     pub nodes: Spanned<u8>,
-    /// How many of them the store needs to serve; a majority by default.
+    /// How many nodes of this kind have to be available for the store to serve requests; a majority by default.
     pub needed: Option<Spanned<u8>>,
-    /// Those of the file's `ports` on which they listen. Clients go only to the kinds with the first port of the file.
+    /// The ports on which these nodes listen, out of the top-level `ports`. Clients connect only to the kinds that have the first of the
+    /// top-level ports.
     pub ports: Spanned<Vec<Spanned<String>>>,
-    /// `false` if they keep none of the keys, as coordinators and gateways do. They are then no replicas for any check.
+    /// `false` if these nodes store no keys, as is usual for coordinators and gateways. No check then treats them as replicas.
     pub stores_keys: Option<bool>,
     /// The command that starts such a node, and restarts it on its data.
     pub command: Option<Command>,

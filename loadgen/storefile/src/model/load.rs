@@ -22,7 +22,7 @@ pub struct Load {
     pub non_defaults: Option<BTreeMap<String, Spanned<NonDefault>>>,
     /// Instead of `node.single_process`.
     pub single_process: Option<bool>,
-    /// Instead of `node.starts_within`. It is also the time for the cluster to form.
+    /// Instead of `node.starts_within`. It also limits the time that the cluster may take to form.
     pub starts_within: Option<Spanned<String>>,
     /// When an acknowledged write is on disk, for reports.
     pub durability: Option<String>,

@@ -12,7 +12,7 @@ const GRACE: Duration = Duration::from_secs(2);
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Locks {
-    /// Whether each grant has a fencing token, which has to grow.
+    /// Whether each grant of a lock comes with a fencing token. The tokens have to increase.
     #[serde(default)]
     pub tokens: bool,
     /// Whether the holder of a lock can start its TTL again. A client program then needs `renew`.

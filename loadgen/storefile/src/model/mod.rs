@@ -65,14 +65,14 @@ pub struct Definition {
     pub version: Option<Command>,
     /// The names of all ports of a node. The first is for clients. A port is TCP, unless its name ends with `/udp` or `/tcp+udp`.
     pub ports: Spanned<Vec<Spanned<String>>>,
-    /// The ports to which other nodes connect, if not to all. They have to be the last ones of `ports`.
+    /// The ports to which other nodes connect; by default, all ports. They have to come last in `ports`.
     pub peer_ports: Option<Spanned<Vec<Spanned<String>>>>,
-    /// The numbers of those of `ports` that the store does not let a run choose, as in `{ epmd: 4369 }`.
+    /// The port numbers that cannot be configured in the store, by their names in `ports`, as in `{ epmd: 4369 }`.
     #[serde(default)]
     pub fixed_ports: BTreeMap<String, Spanned<u16>>,
     /// The IP addresses of the nodes: `per-node` by default if there are `fixed_ports`, and `shared` otherwise.
     pub addresses: Option<Spanned<Addresses>>,
-    /// The numbers of nodes with which the store can run, if not with any.
+    /// The cluster sizes that the store supports. By default, any size is allowed.
     pub nodes: Option<Sizes>,
     /// Present if the keys are divided among the nodes; `{}` for the defaults.
     #[serde(default, deserialize_with = "Shards::even_if_empty")]
@@ -80,32 +80,34 @@ pub struct Definition {
     /// The settings that `with` may change, with their defaults.
     #[serde(default)]
     pub settings: BTreeMap<String, Spanned<String>>,
-    /// For some of `settings`, all values that they may have.
+    /// The valid values of a setting, by the name of the setting. A setting that is not listed may have any value.
     #[serde(default)]
     pub allowed: BTreeMap<String, Spanned<Vec<String>>>,
-    /// The settings whose values in this file differ from the store's own defaults, by their names in `with`. Results name them.
+    /// The settings whose values in this file differ from the store's own defaults, under the names that they have in `with`. The results
+    /// of a run list these settings.
     #[serde(default)]
     pub non_defaults: BTreeMap<String, Spanned<NonDefault>>,
-    /// Placeholders that pass further settings on to the store, by the names in its own manual.
+    /// Placeholders that pass settings that are not listed under `settings` on to the store. Such a setting has the same name as in the
+    /// store's manual.
     #[serde(default)]
     pub options: BTreeMap<String, Spanned<Options>>,
-    /// The names that `options` do not take, because the file sets them. Case is ignored.
+    /// The names of settings that `options` must not pass on to the store, because the file sets them itself. Case is ignored.
     #[serde(default)]
     pub reserved: Vec<String>,
     /// Placeholders that depend on a condition, such as a line for all nodes but the first.
     #[serde(default)]
     pub choices: BTreeMap<String, Spanned<Choice>>,
-    /// Placeholders that stand for one text for each node, such as the addresses of all peers.
+    /// Placeholders that expand to one entry for each node, such as the addresses of all peers.
     #[serde(default)]
     pub lists: BTreeMap<String, Spanned<List>>,
-    /// How a node starts. With `kinds`, it has what they all share, and may be left out.
+    /// How a node starts. With `kinds`, this field is optional, and holds what all kinds have in common.
     #[serde(default)]
     pub node: Spanned<Node>,
-    /// The kinds of nodes by their names, if not all are alike. They are numbered and started in this order.
+    /// The kinds of nodes, by name, if the nodes have different jobs. Nodes are numbered and started in the order of their kinds.
     #[serde(default)]
     pub kinds: Kinds,
-    /// What forms the cluster or creates a table, once all nodes are ready: a command, or the fields below. It is repeated until it
-    /// succeeds.
+    /// A step that runs once all nodes are ready, for example to form the cluster or create a table. It is a command, or a map with the
+    /// fields of `Setup`. It is retried until it succeeds.
     pub setup: Option<Spanned<Setup>>,
     /// What differs when `loadgen` starts the nodes.
     pub loadgen: Option<Load>,
@@ -119,15 +121,17 @@ pub struct Definition {
     /// What an operator can ask of the store: transfers of leadership, snapshots and changes of members.
     #[serde(default)]
     pub operators: Operators,
-    /// What operators do to a node of a live cluster, by name: compact, defragment, checkpoint, back up, and all that only reads. Hunts
-    /// and `workload.chores` send them as load, so none may change a key or take a node away.
+    /// Named maintenance requests that an operator would send to a node of a live cluster: compaction, defragmentation, checkpoints,
+    /// backups, and any read-only request. Hunts and `workload.chores` send them as part of the load, so they must not change a key or make
+    /// a node unavailable.
     #[serde(default)]
     pub chores: BTreeMap<String, Spanned<Request>>,
-    /// The built-in store whose observer samples the nodes, instead of `status` and `leader`.
+    /// The name of a built-in store. Its observer then polls the nodes for their state, and replaces `status` and `leader`.
     pub observer: Option<Spanned<String>>,
-    /// The built-in store whose guarantees this one has, with the same names of settings. `guarantees` add to them.
+    /// A built-in store whose guarantees also apply to this store. They depend on settings, which must have the same names in both stores.
+    /// Entries under `guarantees` apply in addition.
     pub guarantees_of: Option<Spanned<String>>,
-    /// What the manual of the store guarantees in spite of the anomalies, for reports.
+    /// What the store's manual still guarantees, despite the anomalies that it allows. Reports show this statement.
     pub holds: Option<Holds>,
     /// The anomalies that the manual of the store allows. By default, operations must be linearizable.
     #[serde(default, alias = "promises")]
@@ -135,28 +139,30 @@ pub struct Definition {
     /// The isolation of transactions that the manual promises. By default, they must be strictly serializable.
     #[serde(default)]
     pub isolation: Vec<Spanned<IsolationPromise>>,
-    /// The usual time from the loss of the leader to the next acknowledged write, at most. By default, a run measures it.
+    /// An upper bound on the time that the store normally needs from the loss of the leader to the next acknowledged write. By default, a
+    /// run measures this deadline.
     pub recovers_within: Option<Spanned<String>>,
-    /// `false` if the store does not go on by itself while a node is away. Writes then have to succeed only while no node is away.
+    /// `false` if the store has no automatic failover. Writes then have to succeed only while all nodes are available.
     pub failover: Option<bool>,
-    /// The most nodes that vote, if further ones only stand by. `chaos` refuses a larger cluster, since its checks count every node towards
-    /// a majority.
+    /// The maximum number of voting members, for a store in which any further nodes are non-voting. `chaos` refuses a larger cluster, since
+    /// its checks count every node towards a majority.
     pub max_voters: Option<std::num::NonZeroU32>,
-    /// The faults that say nothing about the store. `chaos` refuses a scenario that lists one, unless it demands more than the store
-    /// promises, as `--strict` does.
+    /// The faults for which the store promises nothing. `chaos` refuses a scenario that lists such a fault, unless the run demands more
+    /// than the store promises, as it does with `--strict`.
     #[serde(default)]
     pub refuse: Vec<Refuse>,
-    /// The sizes and settings that `faults: { episodes: 3 }` and `chaos hunt` draw from.
+    /// The cluster sizes and settings that `faults: { episodes: 3 }` and `chaos hunt` choose from.
     #[serde(default)]
     pub episodes: Episodes,
-    /// Whether each `fail`, `mismatch` and `absent` of the client is known to be right, and its `cas` to be atomic, so that a violation may
-    /// rest on one.
+    /// Whether you know that the client's answers `fail`, `mismatch` and `absent` are always right, and that its `cas` is atomic. Only then
+    /// does an anomaly that depends on such an answer count as a violation.
     #[serde(default)]
     pub trust_errors: bool,
-    /// What a run may take for granted, for a stricter verdict. By default, nothing; the built-in stores have all assumptions.
+    /// What a run may assume about the store, which makes the verdict stricter. By default, it assumes nothing. The built-in stores declare
+    /// all assumptions.
     #[serde(default)]
     pub assume: Vec<Spanned<Assumption>>,
-    /// `false` if a plain `faults: random` is to draw no faults of links.
+    /// With `false`, a plain `faults: random` injects no network faults.
     pub random_link_faults: Option<bool>,
 }
 

@@ -14,34 +14,39 @@ use super::{Command, Exchange, Pattern, Text};
 pub struct Node {
     /// The command that starts a node, and restarts it on its data.
     pub command: Option<Command>,
-    /// Several commands instead of one. The node ends as soon as one of them does. `first`, `join` and `operators.rejoin` replace the first.
+    /// An alternative to `command`, for a node that runs several commands at once. The node ends as soon as one of them exits. `first`,
+    /// `join` and `operators.rejoin` replace only the first command of this list.
     #[serde(default)]
     pub commands: Vec<Command>,
     /// The command for the very first start of the first node.
     pub first: Option<Command>,
     /// The command for the very first start of each other node. With it, each node starts when the one before is ready.
     pub join: Option<Command>,
-    /// Environment variables of all commands of the node. One that is empty and under `withhold` is not set.
+    /// Environment variables for all commands of the node. If a variable is empty and `withhold` lists it, it is left unset.
     #[serde(default)]
     pub env: BTreeMap<String, Text>,
     /// Whether the store creates `{data}` itself, as a file or a directory. It is then missing before the first start.
     #[serde(default)]
     pub creates_data: bool,
-    /// The working directory of the commands; `{folder}` by default. It has to exist, and is an absolute path such as `{here}`, or `.` for
-    /// the working directory of `chaos` or `loadgen`.
+    /// The working directory of the commands; `{folder}` by default. The directory has to exist. Give an absolute path, such as `{here}`,
+    /// or `.` for the working directory of `chaos` or `loadgen`.
     pub directory: Option<Text>,
-    /// Environment variables that the commands do not inherit. `*` at the end stands for any text, and `!` at the start makes an exception.
+    /// Environment variables that the commands do not inherit. A `*` at the end of a name matches any text. Variables that match an entry
+    /// with a leading `!` are inherited nevertheless.
     #[serde(default)]
     pub withhold: Vec<String>,
-    /// Programs that scripts run. Like the programs of commands, they are looked for before anything starts.
+    /// Programs that your scripts call. Before anything starts, the run checks that they are installed, as it does for the programs of
+    /// commands.
     #[serde(default)]
     pub needs: Vec<Text>,
-    /// If the run is started by root: the user who gets `{data}`, and as whom `prepare` and the node's first command run.
+    /// If root starts the run, this user owns `{data}`, and runs `prepare` and the node's first command.
     pub user: Option<String>,
-    /// Whether the one command starts no other process. It then runs without a supervisor, and its exit code after SIGTERM is checked.
+    /// Whether the node has one command that starts no other process. The command then runs without a supervisor process, and its exit code
+    /// after SIGTERM is checked.
     #[serde(default)]
     pub single_process: bool,
-    /// The exit code after SIGTERM. With this field or with `single_process`, any other code but 0 is a crash; otherwise any will do.
+    /// The exit code that is expected after SIGTERM, besides 0. If this field or `single_process` is set, any other exit code counts as a
+    /// crash. Otherwise, every exit code is accepted.
     pub stop_code: Option<u8>,
     /// Files by their path below `{folder}`. They are written once, before the first start.
     #[serde(default)]
@@ -58,15 +63,16 @@ pub struct Node {
     /// What the store promises of a node whose disk has returned `EIO` or `ENOSPC`.
     #[serde(default)]
     pub on_disk_error: OnDiskError,
-    /// Patterns for files that hold no data, such as `*/server.log`: for the path below `{data}`, or else for the absolute one. A power
-    /// loss is inconclusive if the tracer could not see or undo an unsynced write to any other file.
+    /// Patterns for files that hold none of the store's data, such as `*/server.log`. For a file in `{data}`, a pattern has to match the
+    /// path relative to `{data}`; for any other file, the absolute path. A power loss is inconclusive if the system call tracer could not
+    /// see or undo an unsynced write to a file that matches no pattern.
     #[serde(default)]
     pub no_data: Vec<String>,
     /// The network in which the nodes run.
     #[serde(default)]
     pub network: Network,
-    /// With `network: host`: whether nodes on other hosts also reach each other at their advertised addresses. By default, their real
-    /// addresses lead through the proxies there.
+    /// For a cluster on several machines, with `network: host`: whether the nodes reach each other at their advertised addresses there too.
+    /// By default, they use their real addresses, which are then routed through the proxies.
     #[serde(default)]
     pub advertises_on_hosts: bool,
 }
@@ -77,16 +83,16 @@ pub struct Node {
 pub struct Ready {
     /// The node listens on the port of this name.
     pub port: Option<Spanned<String>>,
-    /// The node answers this request with `ok`; without `answers`, with a status from 200 to 299.
+    /// The rules under `answers` classify the response to this HTTP request as `ok`. Without rules, the status has to be from 200 to 299.
     pub http: Option<Spanned<Exchange>>,
-    /// The node answers this call with `ok`; without `answers`, with the status `OK`.
+    /// The rules under `answers` classify the response to this gRPC call as `ok`. Without rules, the status has to be `OK`.
     pub grpc: Option<Spanned<Exchange>>,
     /// Since its start, the node has printed a line that matches this regular expression.
     pub log: Option<Pattern>,
     /// This command exits with 0.
     pub command: Option<Command>,
-    /// Whether the checks have to pass after a restart too, in which case they must not need a quorum. Otherwise a restarted node is also
-    /// ready when it listens on any of its ports.
+    /// Whether the checks have to pass after a restart too. If so, they must not need a quorum. If not, a restarted node also counts as
+    /// ready as soon as it listens on any of its ports.
     #[serde(default)]
     pub after_restart: bool,
 }
@@ -122,7 +128,8 @@ pub enum Network {
     /// Each node runs in a network namespace of its own, if the system allows that. It reaches only the declared ports of the other nodes.
     #[default]
     Namespace,
-    /// The nodes run in the network of the machine. Faults between nodes then need `{PORT.advertised}`.
+    /// The nodes run in the network of the machine. Network faults between nodes then work only if the nodes connect to each other at
+    /// `{PORT.advertised}`.
     Host,
 }
 
@@ -130,16 +137,16 @@ pub enum Network {
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct List {
-    /// The text, with the placeholders of that node.
+    /// The text for one node, with that node's placeholders.
     pub each: Option<Text>,
-    /// Instead of `each`: arguments, with the placeholders of that node. The list then stands for all of them, and has to be a whole
-    /// argument of a command.
+    /// An alternative to `each`: the arguments for one node, with that node's placeholders. The list then expands to the arguments for all
+    /// its nodes, and has to be a whole argument of a command.
     #[serde(default)]
     pub arguments: Vec<Text>,
     /// The nodes that the list includes.
     #[serde(default)]
     pub of: Members,
-    /// The kind of the nodes that the list includes, if not every kind.
+    /// Limits the list to the nodes of this kind.
     pub kind: Option<Spanned<String>>,
     /// The separator between the texts of two nodes; a comma by default.
     pub join: Option<String>,
@@ -152,8 +159,8 @@ pub enum Members {
     /// All nodes.
     #[default]
     All,
-    /// All but the node for which the placeholder is replaced.
+    /// All nodes except the one whose command or file contains the placeholder.
     Others,
-    /// The nodes before the node for which the placeholder is replaced.
+    /// The nodes that come before the one whose command or file contains the placeholder.
     Earlier,
 }

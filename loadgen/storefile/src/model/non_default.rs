@@ -6,15 +6,17 @@ use serde::Deserialize;
 use super::Definition;
 use crate::Settings;
 
-/// A setting whose value in the file differs from the store's own default. It only describes the commands and files of the nodes.
+/// A setting whose value in the file differs from the store's own default. The entry does not set that value, and only describes what the
+/// commands and files of the nodes set.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NonDefault {
     /// The value in this file.
     pub is: String,
-    /// The maker's value.
+    /// The store's own default.
     pub default: String,
-    /// Whether `chaos bench` restores the maker's value. Set it for timeouts, and for whatever else decides the cost of a failover.
+    /// Whether `chaos bench` uses the store's own default instead. Set it for timeouts, and for any other setting that affects the cost of
+    /// a failover.
     #[serde(default)]
     pub restore: bool,
 }

@@ -6,8 +6,8 @@ use serde::Deserialize;
 
 use super::{Command, Exchange, Pattern, Text};
 
-/// What an operator can ask of a running cluster. A request has the placeholders of the node that is asked, and as `{target.id}`,
-/// `{target.PORT}` and so on the placeholders of the node that it is about.
+/// What an operator can ask of a running cluster. In a request, the usual placeholders refer to the node that receives it. `{target.id}`,
+/// `{target.PORT}` and so on refer to the target, which is the node that the request is about.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Operators {
@@ -15,32 +15,36 @@ pub struct Operators {
     pub transfer: Option<Spanned<Request>>,
     /// Makes the node that is asked write a snapshot. For the fault `snapshot`.
     pub snapshot: Option<Spanned<Request>>,
-    /// A regular expression for the path of a snapshot below `{data}`. Such a file has to appear or change.
+    /// A regular expression for the path of a snapshot file, relative to `{data}`. The fault `snapshot` has taken effect when such a file
+    /// appears or changes.
     pub snapshot_file: Option<Pattern>,
-    /// Prints the members of the cluster, without changes that are not committed.
+    /// Prints the members of the cluster. The output must not include uncommitted membership changes.
     pub members: Option<Spanned<Request>>,
     /// A regular expression with placeholders, which matches the output of `members` if the target is a member; `\b{target.id}\b` by
-    /// default. Its first group is `{target.member}` in `transfer` and `remove`.
+    /// default. `transfer` and `remove` can use its first capture group as `{target.member}`.
     pub member: Option<Text>,
     /// Removes the target from the cluster. For the fault `remove`, which also needs `add` and `members`.
     pub remove: Option<Spanned<Request>>,
-    /// Adds the target as a voter after its removal, before it starts with empty data.
+    /// Adds the removed target to the cluster again, as a voter. The target then starts with an empty data directory.
     pub add: Option<Spanned<Request>>,
-    /// The command that starts a node after `add`, if it is not `node.command`. Its lists leave out the nodes that are no members.
+    /// The command that starts a node after `add`; `node.command` by default. In this command, the placeholders of `lists` leave out the
+    /// nodes that are not members.
     pub rejoin: Option<Command>,
 }
 
-/// A command, an HTTP request, a call of gRPC, or a text over TCP.
+/// A command, an HTTP request, a gRPC call, or a text that is sent over TCP.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Request {
     /// A command, which succeeds with the exit code 0.
     pub command: Option<Command>,
-    /// An HTTP request, which succeeds with an answer that is `ok`; without `answers`, with a status from 200 to 299.
+    /// An HTTP request. It succeeds if the rules under `answers` classify the response as `ok`. Without rules, it succeeds if the status is
+    /// from 200 to 299.
     pub http: Option<Spanned<Exchange>>,
-    /// A call of gRPC, which succeeds with an answer that is `ok`; without `answers`, with the status `OK`.
+    /// A gRPC call. It succeeds if the rules under `answers` classify the response as `ok`. Without rules, it succeeds if the status is
+    /// `OK`.
     pub grpc: Option<Spanned<Exchange>>,
-    /// A text for a store that speaks lines, as Redis, NATS and ZooKeeper do.
+    /// A text for a store with a line-based protocol, such as Redis, NATS or ZooKeeper.
     pub tcp: Option<Tcp>,
 }
 
@@ -50,7 +54,7 @@ pub struct Request {
 pub struct Tcp {
     /// The text, with its line ends, as in `"BGSAVE\r\n"`.
     pub send: Text,
-    /// A regular expression. The request has succeeded once it matches what has arrived.
+    /// A regular expression. The request succeeds as soon as the data received so far matches it.
     pub expect: Pattern,
 }
 

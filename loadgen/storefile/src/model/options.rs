@@ -6,14 +6,16 @@ use serde::Deserialize;
 
 use super::{Pattern, Text};
 
-/// A placeholder that expands for each setting of `with` that is not under `settings`: a line of a configuration file, or arguments. Their
-/// placeholders are `{name}`, `{value}` and `{value.typed}`, which is a JSON string unless it is a whole number or one of `switches`.
+/// A placeholder that passes on the settings of `with` that are not listed under `settings`. Each such setting becomes a line of a
+/// configuration file, or command-line arguments. In the line or the arguments, you can use `{name}`, `{value}` and `{value.typed}`.
+/// `{value.typed}` is the value as a quoted JSON string, except that integers and the words under `switches` are not quoted.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Options {
-    /// The line, for use in a text.
+    /// The line for one setting, used if the placeholder is part of a text.
     pub each: Option<Text>,
-    /// The arguments, for use as a whole argument of a command. `{value.words}` among them is the value, split at its blanks.
+    /// The arguments for one setting, used if the placeholder is a whole argument of a command. The argument `{value.words}` expands to one
+    /// argument for each space-separated word of the value.
     #[serde(default)]
     pub arguments: Vec<Text>,
     /// Only the settings with these names.
@@ -21,27 +23,29 @@ pub struct Options {
     pub names: Vec<String>,
     /// Only the settings whose names begin with this. The prefix is not part of `{name}`.
     pub prefix: Option<String>,
-    /// The two words of the store for on and off. YAML's other words for them are translated.
+    /// The store's words for on and off, in this order. Any YAML word for on or off, such as `true` or `no`, is translated into the store's
+    /// word.
     pub switches: Option<[String; 2]>,
-    /// The settings that take any text, and are never translated.
+    /// The settings that take any text, so that `switches` does not apply to their values.
     #[serde(default)]
     pub texts: Vec<String>,
-    /// What `{value}` is in a line if the value is empty.
+    /// The text that replaces `{value}` in a line if the value is empty.
     #[serde(default)]
     pub empty: String,
-    /// A regular expression for the line of a node's log that says that the node has ignored or changed a setting, with `{name}` as its
-    /// first group. Such a line about a given setting ends the start of the cluster.
+    /// A regular expression for the log line in which a node says that it has ignored or changed a setting. Its first capture group has to
+    /// match the `{name}` of the setting. If a node logs such a line about a setting that you have given, the start of the cluster fails.
     pub ignored: Option<Pattern>,
 }
 
-/// Texts that depend on a condition. As a whole argument of a command, each is an argument; elsewhere, each is a line.
+/// A placeholder that expands to a list of texts, depending on a condition. If the placeholder is a whole argument of a command, each text
+/// becomes an argument. Elsewhere, each text becomes a line.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Choice {
-    /// A text with placeholders. The condition is that it is not empty.
+    /// A text with placeholders. The condition holds if this text is not empty once they are filled in.
     #[serde(rename = "if")]
     pub condition: Text,
-    /// The condition is instead that `if` equals this text.
+    /// If this field is given, the condition holds only if `if` equals this text.
     pub is: Option<Spanned<String>>,
     /// The texts if the condition holds.
     #[serde(default)]

@@ -6,16 +6,16 @@ use notation::yaml::Spanned;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-/// Faults that test what the store does not promise, or that cannot work on it.
+/// Faults for which the store promises nothing, or that cannot be injected into it.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Refuse {
-    /// The settings with which this applies; by default, with any.
+    /// The entry applies only if the settings have these values. By default, it always applies.
     #[serde(default)]
     pub when: BTreeMap<String, Spanned<String>>,
     /// The faults.
     pub faults: Vec<RefusedFault>,
-    /// Why, in one sentence, for the refusal.
+    /// The reason, in one sentence. It is shown when a scenario is refused.
     pub reason: String,
 }
 
@@ -44,10 +44,10 @@ pub enum RefusedFault {
     SlowDisk,
     /// `disk` with the effect `full`.
     FullDisk,
-    /// The same, with `target: all`.
+    /// `disk` with the effect `full` and `target: all`.
     AllDisksFull,
     /// `power-loss` with `torn`.
     TornWrites,
-    /// A fault that ends or suspends a `minority` of two or more nodes.
+    /// A fault that ends or pauses the target `minority`, if that minority has two or more nodes.
     TwoNodesDown,
 }

@@ -29,21 +29,22 @@ pub struct Requests {
     /// Headers of all requests; in gRPC, their metadata.
     #[serde(default)]
     pub headers: BTreeMap<String, Text>,
-    /// Rules for all operations, tried after their own.
+    /// Rules for all operations. They are tried after the operation's own rules.
     #[serde(default)]
     pub answers: Vec<Spanned<Rule>>,
-    /// For gRPC: the `.proto` files with the services, from the directory of the store file. Without any, a node is asked by reflection.
+    /// For gRPC: the `.proto` files that define the services, relative to the directory of the store file. By default, the client gets the
+    /// definitions from a node by server reflection.
     #[serde(default)]
     pub proto: Vec<Spanned<String>>,
     /// For gRPC: the certificates, if the nodes demand TLS.
     pub tls: Option<Spanned<Tls>>,
 }
 
-/// The files of a TLS client, in PEM, from the directory of the store file.
+/// The files of a TLS client, in PEM format. Paths are relative to the directory of the store file.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Tls {
-    /// The authority that has signed the certificates of the nodes, or such a certificate itself.
+    /// The certificate of the CA that has signed the certificates of the nodes, or a node's certificate itself.
     pub ca: String,
     /// The certificate of the client, for nodes that demand one.
     pub cert: Option<String>,
@@ -102,7 +103,7 @@ impl Purpose {
 pub struct Exchange {
     /// The method and the path, such as `PUT /kv/{key}`; in gRPC, the method, such as `kv.Store/Put`.
     pub request: Text,
-    /// The name of the port, if it is not the first. Not for the operations on keys.
+    /// The name of the port that the request goes to; by default, the first port. Operations on keys cannot set this field.
     pub port: Option<Spanned<String>>,
     /// Further headers, or metadata.
     #[serde(default)]
@@ -117,7 +118,7 @@ pub struct Exchange {
     /// The first rule that matches says what the response means. If none does, the outcome is unknown.
     #[serde(default)]
     pub answers: Vec<Spanned<Rule>>,
-    /// The request that follows an answer that is `next`.
+    /// The request to send next if a rule with `is: next` matches.
     pub next: Option<Box<Spanned<Exchange>>>,
 }
 
@@ -166,12 +167,12 @@ pub struct Rule {
     pub status: Option<Statuses>,
     /// A regular expression that matches somewhere in the body.
     pub body: Option<Pattern>,
-    /// The text that `value` finds, such as `{expected}`.
+    /// A condition: the part that `value` extracts has to equal this text, such as `{expected}`.
     pub equals: Option<Text>,
     /// The meaning.
     pub is: Spanned<Meaning>,
-    /// Where the value is that a read returns, or that `equals` compares; by default, it is the whole body. If neither uses it,
-    /// it is a condition: the response has a value there.
+    /// The part of the response that a read returns, or that `equals` compares; by default, the whole body. In a rule that uses the part
+    /// for neither purpose, `value` is a condition: the part has to be present in the response.
     pub value: Option<Spanned<Extraction>>,
     /// For `status`: where the term is.
     pub term: Option<Spanned<Extraction>>,
@@ -179,12 +180,12 @@ pub struct Rule {
     pub index: Option<Spanned<Extraction>>,
     /// For `status`: where the digest of the node's data is.
     pub digest: Option<Spanned<Extraction>>,
-    /// With `is: fail`: where the response names the leader, which is tried next.
+    /// With `is: fail`: the part of the response that names the leader. The client tries that node next.
     pub leader: Option<Spanned<Extraction>>,
     /// Parts of the response that the next request uses as `{kept.NAME}`.
     #[serde(default)]
     pub keep: BTreeMap<String, Spanned<Extraction>>,
-    /// With `is: next`: the request that follows this rule, instead of the `next` beside `answers`.
+    /// With `is: next`: the request to send if this rule matches. It overrides the `next` of the request that the rule belongs to.
     pub next: Option<Box<Spanned<Exchange>>>,
 }
 
@@ -274,7 +275,8 @@ pub enum Meaning {
     Follower,
 }
 
-/// A part of a response. The steps apply in this order, beginning with the body.
+/// A part of a response. The extraction starts from the body, or from `header` or `text` if given. It then applies `json`, `match` and
+/// `decode`, in this order.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Extraction {

@@ -21,20 +21,22 @@ pub enum Setup {
     Steps(SetupSteps),
 }
 
-/// A command, HTTP requests and calls of gRPC, in this order. Each is repeated until it succeeds.
+/// The steps of the set-up: a command, then HTTP requests, then gRPC calls. Each step is retried until it succeeds.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Setup")]
 pub struct SetupSteps {
     /// A command, which succeeds with the exit code 0.
     pub command: Option<Command>,
-    /// HTTP requests. Each succeeds with an answer that is `ok`; without `answers`, with a status from 200 to 299.
+    /// HTTP requests. A request succeeds if the rules under `answers` classify the response as `ok`. Without rules, it succeeds if the
+    /// status is from 200 to 299.
     #[serde(default)]
     pub http: Vec<Spanned<Exchange>>,
-    /// Calls of gRPC. Each succeeds with an answer that is `ok`; without `answers`, with the status `OK`.
+    /// gRPC calls. A call succeeds if the rules under `answers` classify the response as `ok`. Without rules, it succeeds if the status is
+    /// `OK`.
     #[serde(default)]
     pub grpc: Vec<Spanned<Exchange>>,
-    /// Values for `settings`, such as a token, from what the command prints or from the body of a response.
+    /// Settings that get their values from the output of the command or from the body of a response, such as a token.
     #[serde(default)]
     pub keep: BTreeMap<String, Spanned<Extraction>>,
     /// The nodes for which the set-up runs, one after the other.
@@ -42,7 +44,7 @@ pub struct SetupSteps {
     pub on: SetupNodes,
 }
 
-/// The nodes whose placeholders a set-up gets, and to which its requests go.
+/// The nodes for which the set-up runs. For each of them, the set-up uses that node's placeholders and sends its requests to that node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum SetupNodes {

@@ -23,7 +23,7 @@ pub enum Addresses {
 #[derive(Debug, Clone, Copy, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Shards {
-    /// How many nodes may be away, whichever they are, while every key is still served; 0 by default.
+    /// How many nodes may be unavailable, no matter which ones, without making any key unavailable; 0 by default.
     #[serde(default)]
     pub tolerated_failures: usize,
 }
