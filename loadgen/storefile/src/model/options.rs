@@ -18,7 +18,7 @@ pub struct Options {
     /// argument for each space-separated word of the value.
     #[serde(default)]
     pub arguments: Vec<Text>,
-    /// Only the settings with these names.
+    /// Only the settings with these names, and those that `prefix` selects.
     #[serde(default)]
     pub names: Vec<String>,
     /// Only the settings whose names begin with this. The prefix is not part of `{name}`.
