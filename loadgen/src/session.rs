@@ -242,7 +242,7 @@ impl Session {
                 let alternative =
                     if some_answer { ", or pass --allow-unreachable to start without it" } else { "" };
                 return Err(SessionError::environment(format!(
-                    "endpoint {endpoint} does not answer ({reason}); start the node or correct --endpoints{alternative}"
+                    "endpoint {endpoint} does not answer ({reason}); start the node, or correct its address or the store in --target{alternative}"
                 )));
             }
             edges::say!("warning: endpoint {endpoint} does not answer ({reason}); starting without it");

@@ -33,11 +33,11 @@ Too few operations are reported before the run.
 An unreachable node is named, and no directory remains. A node of another store is not unreachable.
 
   $ refusal loadgen run --endpoints $DOWN --rate 5 --out down
-  error: endpoint $DOWN does not answer (cannot connect to $DOWN: Connection refused (os error 111)); start the node or correct --endpoints
+  error: endpoint $DOWN does not answer (cannot connect to $DOWN: Connection refused (os error 111)); start the node, or correct its address or the store in --target
   [5]
   $ refusal loadgen run --endpoints $STORE,$DOWN --rate 100 --duration 300ms --out down
   warning: only about 30 operations are planned, but a valid result needs 100: use a longer run, or a higher rate
-  error: endpoint $DOWN does not answer (cannot connect to $DOWN: Connection refused (os error 111)); start the node or correct --endpoints, or pass --allow-unreachable to start without it
+  error: endpoint $DOWN does not answer (cannot connect to $DOWN: Connection refused (os error 111)); start the node, or correct its address or the store in --target, or pass --allow-unreachable to start without it
   [5]
   $ test ! -e down
   $ loadgen run --endpoints $STORE,$DOWN --rate 100 --duration 300ms --out down --no-report --allow-unreachable 2>&1 | grep 'warning: endpoint'

@@ -131,7 +131,7 @@ Connections beyond the limit of open files. The program may raise a soft limit.
   error: 150 connections exceed the limit of 100 open files, 64 of which are reserved: use at most --connections 12, or raise the limit (`ulimit -Hn`)
   [2]
   $ ulimit -S -n 100; refusal loadgen sweep --rates 10 --connections 50 --endpoints $DOWN
-  error: endpoint $DOWN does not answer (cannot connect to $DOWN: Connection refused (os error 111)); start the node or correct --endpoints
+  error: endpoint $DOWN does not answer (cannot connect to $DOWN: Connection refused (os error 111)); start the node, or correct its address or the store in --target
   [5]
 
 Searches and sweeps.
@@ -149,7 +149,7 @@ Searches and sweeps.
   error: the precision must be above 0 and at most 100 %
   [2]
   $ refusal loadgen search --endpoints $DOWN --slo 'p99<20ms'
-  error: endpoint $DOWN does not answer (cannot connect to $DOWN: Connection refused (os error 111)); start the node or correct --endpoints
+  error: endpoint $DOWN does not answer (cannot connect to $DOWN: Connection refused (os error 111)); start the node, or correct its address or the store in --target
   [5]
   $ refusal loadgen search --endpoints $DOWN --slo 'response{op=delete}:p99<1s'
   error: `response{op=delete}:p99<1s` cannot be evaluated: the mix has no delete, only get, put

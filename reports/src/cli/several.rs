@@ -5,9 +5,10 @@ use std::path::Path;
 
 use record::{HUNT_PAGE, Hunt, RecordError, Suite};
 
-use super::CommandError;
+use super::{CommandError, note};
 use crate::document::{Document, Place};
 use crate::formats::{Format, FormatError, Writer};
+use crate::side_by_side::Figures;
 use crate::{Probes, RESULTS_PAGE, SideBySide, SuiteResults, hunt_document};
 
 pub(crate) enum Several {
@@ -62,7 +63,10 @@ impl Several {
             _ if let Some(writer) = Writer::of(format) => {
                 writer.text(&self.document(directory, Place::Nowhere))?
             }
-            (_, "csv", Some(columns)) => columns.csv(),
+            (_, "csv", Some(columns)) => {
+                Figures::of(columns).notes().iter().for_each(|text| note(text));
+                columns.csv()
+            }
             (Several::Suite(suite, _), ..) => {
                 let mut text = Vec::new();
                 format.write_suite(suite, &mut text)?;

@@ -184,8 +184,9 @@ async fn ask(kind: &dyn StoreKind, contact: Contact<'_>, advice: &str) -> Result
         format!("{address}: no node answers: {error}; {advice}")
     };
     let survey = timeout(FIRST_ANSWER_TIMEOUT, kind.survey(contact)).await;
+    let doubt = if contact.security.uses_tls() { " with TLS, which it may not speak" } else { "" };
     let survey = survey
-        .unwrap_or_else(|_| Err(format!("no answer within {FIRST_ANSWER_TIMEOUT:?}")))
+        .unwrap_or_else(|_| Err(format!("no answer within {FIRST_ANSWER_TIMEOUT:?}{doubt}")))
         .map_err(silent)?;
     if let Some(harm) = &survey.harm {
         return Err(format!("{address}: {harm}"));

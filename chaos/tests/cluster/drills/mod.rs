@@ -89,7 +89,8 @@ fn redis_is_followed_through_a_failover_from_the_address_of_its_primary_alone() 
 #[test]
 #[ignore = "needs redis-server"]
 fn sentinels_with_a_password_of_their_own_are_followed_or_noted() {
-    let script = "drill --duration 2s | grep 'note.*Sentinels, but none can be asked.*WRONGPASS'
+    let script = "URL=${URL/:$PASSWORD@/} refused 'NOAUTH.*put the password into the URL'
+        drill --duration 2s | grep 'note.*Sentinels, but none can be asked.*WRONGPASS'
         URL=\"$URL&sentinels=localhost:$P5\" refused 'no Sentinel can be asked'
         URL=\"$URL&sentinel-password=$PASSWORD-too\"
         drill --duration 2s

@@ -4,6 +4,7 @@
 
 use super::client::cluster;
 use super::client::connection::Connection;
+use super::client::status::lacks_password;
 use super::guarantees::PERSISTENCE;
 use super::observe::{field, text};
 use super::sentinel::fields;
@@ -21,7 +22,11 @@ const HIDDEN_MEMORY: &str = "it refuses `INFO`, which tells whether there is roo
 
 pub(super) async fn ask(contact: Contact<'_>) -> Result<Survey, String> {
     let mut connection = Connection::open(contact.address, &as_client(contact.security)).await?;
-    let info = connection.ask(&["INFO"], text).await.ok().flatten();
+    let info = connection.ask(&["INFO"], text).await;
+    if let Some(harm) = info.as_ref().err().and_then(|error| lacks_password(error)) {
+        return Ok(Survey { harm: Some(harm), ..Survey::default() });
+    }
+    let info = info.ok().flatten();
     let mut survey = of_info(info.as_deref().unwrap_or_default());
     if info.is_none()
         && contact.settings.get(HAS_ROOM).is_none_or(|said| !["yes", "true"].contains(&said.as_str()))

@@ -51,9 +51,7 @@ impl Unknown {
             Unknown::Eviction => {
                 format!("{causes}, which looks like a loss. Give it more memory, or turn evictions off")
             }
-            Unknown::Command => {
-                format!("the run does not show all that {causes} has done, nor to which nodes")
-            }
+            Unknown::Command => format!("the run cannot tell what {causes} did, or to which nodes"),
             Unknown::Failover => format!("a failover would allow that, and the run does not show {causes}"),
             Unknown::Lag => format!("the run does not show when the nodes had caught up after {causes}"),
             Unknown::Strain => format!("a store need not be able to serve during {causes}"),

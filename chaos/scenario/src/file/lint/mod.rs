@@ -234,7 +234,8 @@ fn check_fault_ends(scenario: &Scenario, plan: &[PlannedFault], problems: &mut V
                     n => format!("the fault's injection no. {}", n + 1),
                 };
                 let message = format!("{subject} ends at {}, but the run lasts {run}", Span(last.end()));
-                problems.push(Problem::error(fault.timing.at.location(), message));
+                let note = "raise `duration`, or start the fault earlier";
+                problems.push(Problem::error(fault.timing.at.location(), message).note(note));
             }
             Some(_) => {}
             None => {

@@ -18,7 +18,7 @@ mod following;
 mod locks;
 pub mod resp;
 mod sentinels;
-mod status;
+pub(super) mod status;
 mod transactions;
 
 use std::collections::BTreeMap;

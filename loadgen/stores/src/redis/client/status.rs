@@ -17,6 +17,12 @@ const SHARD: &str = "whitewater_shard";
 /// Errors that are about the state of the node or the login, whatever the command.
 const NOT_SERVING: [&str; 4] = ["NOAUTH", "BUSY", "LOADING", "MASTERDOWN"];
 
+/// The error with its remedy, if it says that the server needs a password.
+pub(crate) fn lacks_password(error: &str) -> Option<String> {
+    let remedy = "put the password into the URL, as in redis://:PASSWORD@HOST, or pass --token-file";
+    error.starts_with("NOAUTH").then(|| format!("{}; {remedy}", error.trim_end_matches('.')))
+}
+
 /// A request for the status, whose last command has no answer yet.
 #[derive(Debug)]
 pub(super) struct StatusQuery {
@@ -51,7 +57,7 @@ impl StatusQuery {
             if matches!(self.asked, StatusCommand::Ping)
                 || NOT_SERVING.iter().any(|code| error.starts_with(code))
             {
-                return Some(Err(RpcStatus::of_store(error)));
+                return Some(Err(RpcStatus::of_store(lacks_password(&error).unwrap_or(error.into()))));
             }
         }
         let (next, words): (_, &[&str]) = match (self.asked, answer) {
@@ -246,7 +252,8 @@ mod tests {
         let of_proxy = after(&[NOPERM, NOPERM, Value::Simple(b"PONG")]).unwrap();
         assert_eq!(node_status(&of_proxy), Ok(NodeStatus::default()));
         assert_eq!(after(&[NOPERM, NOPERM, NOPERM]).unwrap_err(), "NOPERM no permissions");
-        assert_eq!(after(&[Value::Error(b"NOAUTH no")]).unwrap_err(), "NOAUTH no");
+        let error = after(&[Value::Error(b"NOAUTH no.")]).unwrap_err();
+        assert!(error.starts_with("NOAUTH no; put the password into the URL"), "{error}");
     }
 
     #[test]
