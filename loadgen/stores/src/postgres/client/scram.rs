@@ -5,6 +5,7 @@
 
 use std::borrow::Cow;
 use std::num::NonZeroU32;
+use std::sync::{Mutex, PoisonError};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -75,10 +76,7 @@ impl Scram {
             return Err(malformed());
         }
 
-        let mut salted = [0; digest::SHA256_OUTPUT_LEN];
-        let password = self.password.as_bytes();
-        let iterations = iterations.ok_or_else(malformed)?;
-        pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, iterations, &salt, password, &mut salted);
+        let salted = salted((self.password.clone(), salt, iterations.ok_or_else(malformed)?));
         let client_key = sign(&salted, b"Client Key");
         let stored_key = digest::digest(&digest::SHA256, client_key.as_ref());
         let unproven = format!("c=biws,r={nonce}");
@@ -105,6 +103,23 @@ impl Scram {
     }
 }
 
+/// A password, its salt, and the number of iterations.
+type Recipe = (String, Vec<u8>, NonZeroU32);
+type Salted = [u8; digest::SHA256_OUTPUT_LEN];
+
+/// The last result is kept, as RFC 5802 allows. It takes long on purpose, and after a failover all clients log in again at once.
+fn salted(recipe: Recipe) -> Salted {
+    static LAST: Mutex<Option<(Recipe, Salted)>> = Mutex::new(None);
+    let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
+    last.take_if(|(known, _)| *known != recipe);
+    let (_, salted) = last.get_or_insert_with(|| {
+        let ((password, salt, iterations), mut salted) = (&recipe, Salted::default());
+        pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, *iterations, salt, password.as_bytes(), &mut salted);
+        (recipe, salted)
+    });
+    *salted
+}
+
 fn sign(key: &[u8], text: &[u8]) -> hmac::Tag {
     hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), text)
 }
@@ -115,6 +130,18 @@ mod tests {
 
     fn example() -> Scram {
         Scram { password: "pencil".into(), first: "n=user,r=rOprNGfwEbeRWgbNEkqO".into(), expected: None }
+    }
+
+    #[test]
+    fn a_kept_result_serves_only_its_own_recipe() {
+        let of = |password: &str, salt, iterations| {
+            salted((password.to_owned(), vec![salt], NonZeroU32::new(iterations).unwrap()))
+        };
+        let first = of("a", 1, 1);
+        for (password, salt, iterations) in [("b", 1, 1), ("a", 2, 1), ("a", 1, 2)] {
+            assert_ne!(of(password, salt, iterations), first);
+            assert_eq!([of("a", 1, 1), of("a", 1, 1)], [first; 2]);
+        }
     }
 
     #[test]
