@@ -3,7 +3,7 @@
 use std::process::Stdio;
 
 use nix::sys::signal::Signal;
-use record::{CheckStatus, Outcome, binary_sha256};
+use record::{CheckStatus, Outcome, RunFolder, binary_sha256};
 
 use super::lab::{Lab, end_run};
 use super::running::{ISOLATED_LEADER, ON_ETCD};
@@ -186,8 +186,15 @@ fn a_violation_ends_the_suite() {
     let rest = "duration: 6s\nworkload: { rate: 100/s, keys: 2, reads: serializable }\nchecks: { linearizable: true }\n\
                 faults: [latency: { target: follower, delay: 300ms, at: 1s, for: 3s }]\n";
     let file = scenario(&scratch, rest);
-    let arguments = [&[file.as_str(), "--repeat", "3"][..], &ON_ETCD].concat();
+    let arguments = [&[file.as_str(), "--repeat", "9"][..], &ON_ETCD].concat();
     let printed = lab.ends(RUNNING, &scratch, &arguments, 1);
-    assert!(printed.contains("2 further runs left out"), "{printed}");
-    assert!(!scratch.out().join("2").exists());
+    // A run may miss the stale reads.
+    let outcome = |number: usize| {
+        let run = RunFolder::open(scratch.out().join(number.to_string())).ok()?;
+        Some(run.read_verdict().unwrap().unwrap().outcome)
+    };
+    let outcomes = Vec::from_iter((1..=9).map_while(outcome));
+    let first = outcomes.iter().position(|outcome| *outcome == Outcome::Violation);
+    assert_eq!(first, Some(outcomes.len() - 1), "{printed}");
+    assert!(printed.contains(&format!("{} further runs left out", 9 - outcomes.len())), "{printed}");
 }
