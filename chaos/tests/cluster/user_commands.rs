@@ -54,15 +54,7 @@ fn a_command_that_fails_is_an_error_and_only_its_scenario_has_its_arguments() {
 #[test]
 fn the_output_of_a_command_without_effect_is_kept() {
     let scratch = Scratch::new();
-    // A stall of the machine looks like an effect.
-    let said = testkit::eventually("a run in which nothing happens", || {
-        let _ = fs::remove_dir_all(scratch.out());
-        let scenario = "name: idle\nduration: 2s\nworkload: { rate: 20/s }\n\
-            faults: [command: { at: 1s, run: [echo, no such primary], within: 100ms }]\n";
-        let file = scratch.write(&without_deadlines(scenario));
-        let output = chaos(&["run", &file, "--out"]).arg(scratch.out()).output().unwrap();
-        (output.status.code() == Some(4)).then(|| printed(&output, 4)).ok_or(output)
-    });
+    let said = run(&scratch, 4, "run: [echo, no such primary], within: 100ms");
     assert!(said.contains("its output is in commands.log"), "{said}");
     assert!(scratch.read("commands.log").ends_with(":\nno such primary\n"));
 }
