@@ -208,7 +208,7 @@ impl Scenario {
         folder.write_file(SCENARIO_FILE, scenario.to_yaml().as_bytes())
     }
 
-    /// Writes the scenario with every default, except for the checks that would become [`Demands`] by being named.
+    /// Writes the scenario with every default, except for the checks that would become `Demands` by being named.
     pub fn to_yaml(&self) -> String {
         // Write a fault as a map with one entry. By default the library would use a YAML tag, `!kill {…}`.
         let mut document =

@@ -1,7 +1,7 @@
 //! gRPC as the transport of a store file's requests.
 //!
-//! A request is bound to its types once ([`binding`]). After that, fields are written straight into the message and read straight from
-//! the answer ([`message`]). An operation of one call is interpreted where its answer arrives; only one of several calls takes a task.
+//! A request is bound to its types once (`binding`). After that, fields are written straight into the message and read straight from
+//! the answer (`message`). An operation of one call is interpreted where its answer arrives; only one of several calls takes a task.
 
 mod binding;
 mod draft;
