@@ -52,14 +52,6 @@ fn a_command_that_fails_is_an_error_and_only_its_scenario_has_its_arguments() {
 }
 
 #[test]
-fn the_output_of_a_command_without_effect_is_kept() {
-    let scratch = Scratch::new();
-    let said = run(&scratch, 4, "run: [echo, no such primary], within: 100ms");
-    assert!(said.contains("its output is in commands.log"), "{said}");
-    assert!(scratch.read("commands.log").ends_with(":\nno such primary\n"));
-}
-
-#[test]
 fn arguments_stay_arguments_and_a_recorded_command_runs_only_with_consent() {
     let scratch = Scratch::new();
     let file = scratch.path("a b; $(c)");

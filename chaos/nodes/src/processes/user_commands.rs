@@ -99,20 +99,18 @@ impl Processes {
             injection.notes(ran.to_string());
             return Ok(());
         }
-        commands.demand_success(&ran)?;
+        let ran = commands.demand_success(&ran)?;
         let deadline = self.now() + to_nanos(within);
         loop {
             let signs = self.monitor.signs().since(began);
             if !signs.is_empty() {
-                injection.notes(ran.to_string());
+                injection.notes(ran);
                 signs.into_iter().for_each(|sign| injection.add_evidence(true, sign));
                 return Ok(());
             }
             if self.now() >= deadline || !self.wait_until(self.now() + to_nanos(SAMPLE_INTERVAL)).await {
                 let what = "the leader stayed, every node kept answering, and no operation failed";
                 let advice = "if its effect comes later, raise `within`, or `--within` of a drill";
-                // `redis-cli`, for one, exits with 0 after an error.
-                let ran = self.user_commands.with_output(&ran)?;
                 injection
                     .add_evidence(false, format!("{ran}; for {} after that, {what}; {advice}", Span(within)));
                 return Ok(());
@@ -304,18 +302,13 @@ impl UserCommands {
         if matches!(ran.end, End::Exit(exit) if exit.is_success()) {
             return Ok(ran.to_string());
         }
-        Err(ClusterError::here(self.with_output(ran)?))
-    }
-
-    /// Says how a command has ended, and puts its output into the log.
-    fn with_output(&self, ran: &Ran) -> Result<String> {
         if ran.printed.trim().is_empty() {
-            return Ok(format!("{ran} without any output"));
+            return Err(ClusterError::here(format!("{ran} without any output")));
         }
         let kept = self.owner()?.1.keep_output(&format!("{ran}:\n{}", ran.printed));
-        Ok(match kept {
+        Err(ClusterError::here(match kept {
             Ok(file) => format!("{ran}; its output is in {file} of the run folder"),
             Err(error) => format!("{ran}; its output is lost: {}", record::with_causes(&error)),
-        })
+        }))
     }
 }
